@@ -17,6 +17,7 @@ mod handles;
 mod inspect;
 mod integrity;
 pub mod jwt;
+mod lagging_write;
 mod lease;
 mod lists;
 mod members;

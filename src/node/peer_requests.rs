@@ -13,7 +13,7 @@ use crate::backup::snapshot::json_of;
 use crate::raft::{NodeRequestHandler, PeerLimits};
 use crate::runtime::{Runtime, timeout};
 use crate::store::codec::peer::{Refusal, Reply, Request};
-use crate::store::codec::{lease_reading, memory, settings};
+use crate::store::codec::{lease_reading, memory, outcome, settings};
 use crate::types::limits::MAX_TICK_RENEWALS;
 
 /// The largest frame of another member, as a multiple of the budget for all of them.
@@ -63,6 +63,12 @@ impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
 
     fn read(&self, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
         let node = self.0.upgrade().map(|inner| Node { inner, scope: Scope::Member });
+        // At once, because the write follows.
+        if let Some(id) = outcome::decode_question(&question)
+            && let Some(node) = node.clone()
+        {
+            return Box::pin(node.outcome_for_peer(id));
+        }
         Box::pin(async move {
             if let Some(ids) = lease_reading::decode_question(&question) {
                 let ids = Some(ids).filter(|ids| ids.len() <= MAX_TICK_RENEWALS)?;

@@ -1,7 +1,9 @@
 //! This member's proposals that are not applied yet, by request id.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use crate::runtime::Instant;
 use crate::runtime::channel::oneshot;
 use crate::state::Applied;
 use crate::types::limits::{MAX_PENDING_PROPOSAL_BYTES, MAX_PENDING_PROPOSALS};
@@ -9,9 +11,14 @@ use crate::types::{Error, Gauges, RequestId};
 
 /// Proposals up to this size need no charge: the bound on their number keeps them within a few MiB.
 pub const SMALL_PROPOSAL_BYTES: usize = 1024;
+/// Questions to the leader in flight. It serves a few hundred requests of a link at a time, and the writes need some.
+const MAX_QUESTIONS: usize = 64;
+/// The questions of all other members that may wait here.
+const MAX_FOREIGN: usize = 16 * MAX_QUESTIONS;
 
 struct PendingProposal {
     bytes: usize,
+    since: Instant,
     outcome: oneshot::Sender<Applied>,
     /// Its log index, if the leader has told it.
     index: Option<u64>,
@@ -25,6 +32,10 @@ pub struct PendingProposals {
     /// Invariant: the sum of `bytes` in `by_sequence`.
     bytes: usize,
     by_sequence: BTreeMap<u64, PendingProposal>,
+    /// The writes of other members that have asked for the outcome (`lagging_write`).
+    foreign: BTreeMap<RequestId, oneshot::Sender<Applied>>,
+    /// Each of this member's own questions holds a clone.
+    questions: Arc<()>,
     /// The log index of the last snapshot that this member has installed.
     covered: Option<u64>,
     is_closed: bool,
@@ -38,6 +49,8 @@ impl PendingProposals {
             next_sequence: 1,
             bytes: 0,
             by_sequence: BTreeMap::new(),
+            foreign: BTreeMap::new(),
+            questions: Arc::default(),
             covered: None,
             is_closed: false,
         }
@@ -45,14 +58,14 @@ impl PendingProposals {
 
     /// Adds a client's proposal. The receiver gets the outcome when this member applies the proposal. Errors:
     /// TooManyRequests if too many are pending (etcd:ERR26); Stopped.
-    pub fn register(&mut self) -> Result<(RequestId, oneshot::Receiver<Applied>), Error> {
+    pub fn register(&mut self, now: Instant) -> Result<(RequestId, oneshot::Receiver<Applied>), Error> {
         if self.is_closed {
             return Err(Error::Stopped);
         }
         if self.by_sequence.len() >= MAX_PENDING_PROPOSALS {
             return Err(Error::TooManyRequests);
         }
-        Ok(self.register_own())
+        Ok(self.register_own(now))
     }
 
     /// Counts the encoded size of a registered proposal. Errors: TooManyRequests if the bytes do not fit.
@@ -70,22 +83,47 @@ impl PendingProposals {
     }
 
     /// Adds a proposal of the member itself. The bounds do not apply, so that clients cannot block it.
-    pub fn register_own(&mut self) -> (RequestId, oneshot::Receiver<Applied>) {
+    pub fn register_own(&mut self, now: Instant) -> (RequestId, oneshot::Receiver<Applied>) {
         let sequence = self.next_sequence;
         self.next_sequence += 1;
         let (outcome, receiver) = oneshot::channel();
-        self.by_sequence.insert(sequence, PendingProposal { bytes: 0, outcome, index: None });
+        self.by_sequence.insert(sequence, PendingProposal { bytes: 0, since: now, outcome, index: None });
         let request_id = RequestId { member: self.member, incarnation: self.incarnation, sequence };
         (request_id, receiver)
     }
 
-    /// Reports the outcome of an applied entry, if it is a pending proposal of this member.
-    /// Returns `applied` if nobody waits for it.
+    /// When the oldest pending proposal was registered.
+    pub fn oldest(&self) -> Option<Instant> {
+        self.by_sequence.values().next().map(|proposal| proposal.since)
+    }
+
+    /// A place for a question to the leader, until it is dropped. `None` if too many are in flight.
+    pub fn begin_question(&self) -> Option<Arc<()>> {
+        (Arc::strong_count(&self.questions) <= MAX_QUESTIONS).then(|| self.questions.clone())
+    }
+
+    /// The receiver gets the outcome of another member's proposal, if this member applies that from now on.
+    pub fn await_foreign(&mut self, request_id: RequestId) -> Option<oneshot::Receiver<Applied>> {
+        // A write that was refused or lost never completes.
+        self.foreign.retain(|_, outcome| !outcome.is_closed());
+        let (outcome, receiver) = oneshot::channel();
+        (!self.is_closed && self.foreign.len() < MAX_FOREIGN).then(|| {
+            self.foreign.insert(request_id, outcome);
+            receiver
+        })
+    }
+
+    /// Reports the outcome of an applied entry. Returns `applied` if nobody waits for it.
     pub fn complete(&mut self, request_id: RequestId, applied: Applied) -> Option<Applied> {
         let is_own = (request_id.member, request_id.incarnation) == (self.member, self.incarnation);
-        match is_own.then(|| self.remove(request_id)).flatten() {
+        let waiter = if is_own {
+            self.remove(request_id).map(|it| it.outcome)
+        } else {
+            self.foreign.remove(&request_id)
+        };
+        match waiter {
             // Fails if the request has reached its deadline.
-            Some(proposal) => proposal.outcome.send(applied).err(),
+            Some(outcome) => outcome.send(applied).err(),
             None => Some(applied),
         }
     }
@@ -100,6 +138,7 @@ impl PendingProposals {
     /// Fails pending and later proposals, because this member applies nothing more.
     pub fn close(&mut self) {
         self.by_sequence.clear();
+        self.foreign.clear();
         (self.bytes, self.is_closed) = (0, true);
     }
 
@@ -142,6 +181,9 @@ impl PendingProposals {
     pub fn gauges(&self, gauges: &mut Gauges) {
         // Besides the clients' proposals there is one tick of the lease clock at most.
         gauges.add("node.pending_proposals", self.len()).limit(MAX_PENDING_PROPOSALS + 1);
+        gauges
+            .add("node.foreign_proposals", self.foreign.values().filter(|it| !it.is_closed()).count())
+            .limit(MAX_FOREIGN);
         gauges.add("node.pending_proposal_bytes", self.bytes).limit(MAX_PENDING_PROPOSAL_BYTES);
     }
 
@@ -169,7 +211,7 @@ mod tests {
     #[test]
     fn a_snapshot_ends_the_proposals_that_it_covers() {
         let mut pending = PendingProposals::new(1, 1);
-        let mut proposals = [(); 4].map(|()| pending.register_own());
+        let mut proposals = [(); 4].map(|()| pending.register_own(Instant(0)));
         pending.charge(proposals[0].0, 2000).expect("it fits");
         pending.committed(proposals[0].0, 10);
         pending.committed(proposals[1].0, 11);

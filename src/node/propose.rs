@@ -1,5 +1,5 @@
 //! Writes: a command gets a request id and goes through the log. Its outcome comes from this member's own
-//! apply or preview, so that a later read on this member sees the write.
+//! apply or preview, so that a later read on this member sees the write. `lagging_write` is the exception.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use super::pending::SMALL_PROPOSAL_BYTES;
 use super::sharing::abandoned::TrackedWrite;
 use super::space::Promise;
 use super::v2::Hub;
-use crate::raft::{CallError, ProposalError};
+use crate::raft::{CallError, ProposalError, SMALL_BYTES};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Instant, Observation, Runtime, select, timeout};
 use crate::state::v2;
@@ -116,10 +116,13 @@ impl<R: Runtime> Node<R> {
             Some(promise) => promise,
             None => self.space_guard().admit_to_memory(&command, context).await?,
         };
-        let name = name(&command);
+        let (name, writes_keys) = (name(&command), writes_keys(&command));
         let (pending, bytes, outcome) = self.register(command, context)?;
-        let applied = self.commit(name, (&pending, bytes, outcome), &memory, context).await?;
-        self.respond(applied, pending.request_id, context).await
+        let rescue =
+            self.rescue_write(pending.request_id, writes_keys && bytes.len() <= SMALL_BYTES, context);
+        let Either::Second(applied) =
+            select(rescue, self.commit(name, (&pending, bytes, outcome), &memory, context)).await;
+        self.respond(applied?, pending.request_id, context).await
     }
 
     /// The same for a command of the v2 API, whose outcome `hub` gets. Apply checks the caller's permission.
@@ -235,7 +238,7 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> Result<Registered<'_, R>, Error> {
         // The state copies keys and values, but may keep a slice of another command for good.
-        let is_freed = matches!(command, Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_));
+        let is_freed = writes_keys(&command);
         self.register_encoded(is_freed, context, |request_id| {
             let caller = self.caller(&command, context)?;
             Ok(envelope::encode(&Envelope { request_id, caller, client: context.client, command }))
@@ -248,7 +251,7 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
         encode: impl FnOnce(RequestId) -> Result<Bytes, Error>,
     ) -> Result<Registered<'_, R>, Error> {
-        let (request_id, outcome) = self.inner.published.pending().register()?;
+        let (request_id, outcome) = self.inner.published.pending().register(R::now())?;
         let mut pending = PendingRequest { node: self, request_id, is_proposal: false, write: None };
         R::observe(Observation::Proposed { request_id, trace: context.trace });
         let mut bytes = encode(request_id)?;
@@ -288,7 +291,7 @@ impl<R: Runtime> Node<R> {
     }
 
     async fn propose_own(&self, encode: impl FnOnce(RequestId) -> Bytes) -> Result<Applied, Error> {
-        let (request_id, mut outcome) = self.inner.published.pending().register_own();
+        let (request_id, mut outcome) = self.inner.published.pending().register_own(R::now());
         let _pending = PendingRequest { node: self, request_id, is_proposal: false, write: None };
         R::observe(Observation::Proposed { request_id, trace: None });
         let bytes = encode(request_id);
@@ -354,6 +357,10 @@ impl<R: Runtime> Drop for PendingRequest<'_, R> {
             self.write.take().into_iter().for_each(TrackedWrite::abandon);
         }
     }
+}
+
+fn writes_keys(command: &Command) -> bool {
+    matches!(command, Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_))
 }
 
 /// Whether apply checks the permissions of the user.

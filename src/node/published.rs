@@ -2,7 +2,7 @@
 //!
 //! Invariant: a client's write of keys completes only after its events and the view with its result are published. So a
 //! client that has the response to a write also sees the write in reads and watches on this member. The exception is a
-//! write that a preview answers: it raises the shown revision instead, for which reads and new watches wait.
+//! write that a preview or the leader answers: it raises the shown revision instead, for which reads and new watches wait.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};

@@ -58,6 +58,7 @@ pub(crate) use peer::{LinkStatistics, PeerLimits, Standing, ask_to_join, exchang
 pub use peer_service::NodeRequestHandler;
 pub(crate) use rebuild::rebuild;
 pub use view::RaftView;
+pub(crate) use write_window::SMALL_BYTES;
 #[cfg(mutants)]
 pub use write_window::window;
 

@@ -78,6 +78,11 @@ impl<R: Runtime> Consensus<R> {
         self.member.wal.is_full() || self.lacks_memory() || self.member.store.snapshot_lacks_space()
     }
 
+    /// About how long a sync of this member's log takes now.
+    pub(crate) fn sync_time(&self) -> std::time::Duration {
+        self.member.sync_time()
+    }
+
     /// Whether a committed entry or a snapshot waits for memory, so that this member accepts no further entries.
     pub(crate) fn lacks_memory(&self) -> bool {
         self.member.lacks_memory()

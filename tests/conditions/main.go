@@ -68,6 +68,10 @@ func (t trial) judge(ours, theirs result) (faults []string) {
 			fault("only %d requests of the kind %s were served", served, kind)
 		}
 	}
+	// Its member falls behind a bulk writer, and must answer them all the same.
+	if _, errors := ours.count("put"); t.condition.name == "disk" && len(errors) > 0 {
+		fault("%d small puts failed on a slow disk, the first with %q", len(errors), errors[0])
+	}
 	if ours.elections > 1 {
 		fault("there were %d elections", ours.elections)
 	}

@@ -10,6 +10,8 @@ mutants! {
     ReadsWaitForFullDisk => "reads-wait-for-full-disk", "repairs", ["cluster:availability"];
     /// A member that waits for its disk fails reads and ends keep-alive streams. Etched had this bug.
     LaggingMemberServesNothing => "lagging-member-serves-nothing", "conditions", ["lease:session-kept"];
+    /// The writes of a member that has fallen behind take effect, but time out. Etched had this bug.
+    LaggingMemberAnswersNoWrite => "lagging-member-answers-no-write", "conditions", ["cluster:pace"];
     /// A member replies to a vote request before its vote is durable.
     VoteNotDurable => "vote-not-durable", "power-cut", [
         "raft:monotonic-state", "raft:durable-before-reply", "raft:one-vote-per-term",

@@ -22,9 +22,9 @@ use crate::types::{Error, RangeRequest, Reads, RequestOp, ResponseOp, Steps, Txn
 /// Maximum bytes of keys and values in a response that the leader sends. It is encoded in one piece.
 const MAX_RESPONSE_BYTES: usize = 32 * 1024 * 1024;
 /// The same for a member that has fallen behind. A narrow link may be the cause, and responses would take it from the log.
-const MAX_LAGGING_BYTES: usize = 64 * 1024;
+pub(in crate::node) const MAX_LAGGING_BYTES: usize = 64 * 1024;
 /// Memory of a record besides its key and value while a response is encoded.
-const RECORD_BYTES: usize = 64;
+pub(in crate::node) const RECORD_BYTES: usize = 64;
 /// Time between two looks at whether the member has caught up.
 const POLL: Duration = Duration::from_millis(50);
 

@@ -154,9 +154,17 @@ impl<R: Runtime> RaftMember<R> {
         }
     }
 
+    /// The time that the log's next fsync is likely to take, or that the pending one has taken so far.
+    pub(super) fn sync_time(&self) -> Duration {
+        let now = R::now();
+        self.wal
+            .sync_times()
+            .expected(now)
+            .max(self.wal.waits_since().map_or(Duration::ZERO, |since| now - since))
+    }
+
     fn vitals(&self) -> Vitals {
         let (now, syncs, patience) = (R::now(), self.wal.sync_times(), self.leadership.election_timeout);
-        let waited = self.wal.waits_since().map_or(Duration::ZERO, |since| now - since);
         let is_blocked = self.health().is_blocked();
         let placement = lock(&self.placement);
         let round_trips =
@@ -165,7 +173,7 @@ impl<R: Runtime> RaftMember<R> {
             priority: placement.priority,
             is_blocked,
             is_resting: placement.reputation.rests_until > Some(now),
-            sync_us: micros(syncs.expected(now).max(waited)),
+            sync_us: micros(self.sync_time()),
             // An entry waits for the fsync in progress and for its own, and wakes a member on its way there and back.
             fixed_us: micros(2 * (syncs.floor + placement.lateness.usual())),
             round_trips: round_trips.collect(),

@@ -15,7 +15,7 @@ use crate::runtime::channel::oneshot;
 use crate::runtime::{Instant, lock};
 
 /// A proposal up to this size does not pass through the window.
-pub(super) const SMALL_BYTES: usize = 4096;
+pub(crate) const SMALL_BYTES: usize = 4096;
 
 #[derive(Default)]
 pub(super) struct WriteWindow(Mutex<Shared>);

@@ -38,7 +38,7 @@ pub mod vitals;
 pub(crate) mod wire_types;
 
 pub use command::envelope;
-pub(crate) use command::read;
+pub(crate) use command::{outcome, read};
 pub use error::CodecError;
 
 use bytes::Bytes;

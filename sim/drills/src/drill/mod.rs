@@ -139,7 +139,7 @@ fn condition_exercises() -> Vec<Exercise> {
     exercises! {
         "cluster:placement": placement::slow_leader, placement::partial_partition, placement::overload;
         "cluster:placement": placement::priority, placement::crash_loop, placement::switched_off;
-        "cluster:pace": pace::distance, pace::distant_client, pace::bulk_writer;
+        "cluster:pace": pace::distance, pace::distant_client, pace::bulk_writer, pace::lagging_member;
         "lease:session-kept": renewals::without_disk, renewals::lagging_member;
         "lease:timely-expiry": renewals::dead_client, renewals::mass_expiry;
     }

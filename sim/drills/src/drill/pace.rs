@@ -1,12 +1,15 @@
 //! Requests take the time that distance and bandwidth demand, and little more.
 
+use etched_proto::etcdserverpb as pb;
+use etched_testkit::Request;
 use futures_util::future::{try_join, try_join_all};
+use pb::request_op::Request as Op;
 use sim_check::Checked;
 use sim_workloads::clients::transport::plain::{self, HttpClient};
 use tonic::Code;
 
 use super::examiner::*;
-use super::placement::{leader, others, restart, set_distance, term};
+use super::placement::{leader, move_leader, others, restart, set_distance, set_sync, term};
 
 /// The ms of a range or a delete of a missing key with `bytes` bytes. Both have the same encoding.
 async fn time(it: &Examiner, http: &HttpClient, path: &str, bytes: usize) -> Examined<u64> {
@@ -85,4 +88,33 @@ pub async fn bulk_writer(it: &mut Examiner) -> Checked {
     it.expect_in("the ms of a small write", longest_ms, ..1500 * terms)?;
     // The load may have caused a transfer that prevents others.
     restart(it, &it.run.members).await
+}
+
+/// A follower that applies nothing still answers small writes. The history checks judge those responses.
+pub async fn lagging_member(it: &mut Examiner) -> Checked {
+    const SYNC_MS: u64 = 40_000;
+    let (old, slow) = (it.use_follower()?, it.member());
+    let new = others(it, old).into_iter().find(|node| *node != slow).expect("three members");
+    it.call("a put", Request::Put(put("late", 2000)), "").await?;
+    set_sync(it, slow, Some(SYNC_MS));
+    // It takes no entries until it has saved its vote.
+    move_leader(it, new).await?;
+    it.use_member(slow);
+    pause(1000).await;
+    let (applied, replace) = (it.view()?.revision(), pb::PutRequest { prev_kv: true, ..put("late", 10) });
+    it.call("a put that returns the old value", Request::Put(replace.clone()), "").await?;
+    let ops = vec![Op::RequestPut(replace), Op::RequestRange(range("late"))];
+    it.call("a transaction", Request::Txn(txn(ops, Vec::new())), "").await?;
+    let with_lease = pb::PutRequest { lease: 99, ..put("late", 1) };
+    it.call("a put that fails", Request::Put(with_lease), "etcdserver: requested lease not found").await?;
+    it.call("a delete", Request::DeleteRange(pb::DeleteRangeRequest { prev_kv: true, ..delete("late") }), "")
+        .await?;
+    let stale = pb::RangeRequest { serializable: true, ..range("late") };
+    let found: pb::RangeResponse = it.unary(RANGE, message(&stale)).await?;
+    it.expect("the keys that the lagging member finds after its delete", found.count, 0)?;
+    it.expect("the revision that it has applied", it.view()?.revision(), applied)?;
+    set_sync(it, slow, None);
+    // A sync that has begun takes its time.
+    pause(SYNC_MS * 11 / 10).await;
+    Ok(())
 }

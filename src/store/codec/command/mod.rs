@@ -1,6 +1,7 @@
 //! Commands on the wire: the changes to the state that log entries hold.
 
 pub mod envelope;
+pub(crate) mod outcome;
 pub(crate) mod read;
 mod request;
 mod txn;

@@ -21,7 +21,7 @@ struct ReadV1<'a>(Option<(u64, u64)>, #[serde(borrow)] TxnV1<'a>);
 type ResultV1<'a> = Result<(i64, bool, Vec<RangeV1<'a>>), String>;
 
 #[derive(Serialize, Deserialize)]
-struct RangeV1<'a> {
+pub(super) struct RangeV1<'a> {
     revision: i64,
     #[serde(borrow)]
     records: Vec<RecordV1<'a>>,
@@ -33,7 +33,7 @@ struct RangeV1<'a> {
 
 /// Create revision, mod revision, version and lease; key; value.
 #[derive(Serialize, Deserialize)]
-struct RecordV1<'a>([i64; 4], #[serde(borrow)] Blob<'a>, #[serde(borrow)] Blob<'a>);
+pub(super) struct RecordV1<'a>([i64; 4], #[serde(borrow)] Blob<'a>, #[serde(borrow)] Blob<'a>);
 
 pub fn encode(login: Option<Login>, txn: &TxnRequest) -> Bytes {
     encoded(&ReadV1(login.map(|login| (login.user, login.since)), TxnV1::new(txn))).into()
@@ -66,31 +66,34 @@ pub fn decode_result(input: &[u8]) -> Result<ReadResult, CodecError> {
     }
 }
 
-fn range_v1(response: &ResponseOp) -> RangeV1<'_> {
+pub(super) fn range_v1(response: &ResponseOp) -> RangeV1<'_> {
     let ResponseOp::Range(revision, range) = response else { panic!("a read has only ranges") };
     let RangeResponse { more, count, keys_only, keys_only_with_lease, .. } = *range;
-    let records = range.kvs.iter().map(|record| {
-        let KeyValueFields { create_revision, mod_revision, version, lease, .. } = record.fields();
-        let numbers = [create_revision, mod_revision, version, lease];
-        mutant!(ForwardedReadNotVerified if !keys_only && record.summary().is_none() =>
-            return RecordV1(numbers, Blob(record.key()), Blob(record.inline_value())));
-        // The other member gives the record a new checksum.
-        record.verify_head();
-        RecordV1(numbers, Blob(record.key()), Blob(if keys_only { &[] } else { record.value() }))
-    });
-    RangeV1 { revision: *revision, records: records.collect(), more, count, keys_only, keys_only_with_lease }
+    let records = range.kvs.iter().map(|record| record_v1(record, keys_only)).collect();
+    RangeV1 { revision: *revision, records, more, count, keys_only, keys_only_with_lease }
 }
 
-fn range(mirror: RangeV1<'_>) -> ResponseOp {
+pub(super) fn record_v1(record: &KeyValue, keys_only: bool) -> RecordV1<'_> {
+    let KeyValueFields { create_revision, mod_revision, version, lease, .. } = record.fields();
+    let numbers = [create_revision, mod_revision, version, lease];
+    mutant!(ForwardedReadNotVerified if !keys_only && record.summary().is_none() =>
+        return RecordV1(numbers, Blob(record.key()), Blob(record.inline_value())));
+    // The other member gives the record a new checksum.
+    record.verify_head();
+    RecordV1(numbers, Blob(record.key()), Blob(if keys_only { &[] } else { record.value() }))
+}
+
+pub(super) fn range(mirror: RangeV1<'_>) -> ResponseOp {
     let RangeV1 { revision, records, more, count, keys_only, keys_only_with_lease } = mirror;
-    let kvs =
-        records.into_iter().map(|RecordV1([create_revision, mod_revision, version, lease], key, value)| {
-            let fields =
-                KeyValueFields { create_revision, mod_revision, version, lease, ..Default::default() };
-            KeyValue::new(fields, key.0, value.0)
-        });
-    let range = RangeResponse { kvs: kvs.collect(), more, count, keys_only, keys_only_with_lease };
-    ResponseOp::Range(revision, range)
+    let kvs = records.into_iter().map(record).collect();
+    ResponseOp::Range(revision, RangeResponse { kvs, more, count, keys_only, keys_only_with_lease })
+}
+
+pub(super) fn record(
+    RecordV1([create_revision, mod_revision, version, lease], key, value): RecordV1<'_>,
+) -> KeyValue {
+    let fields = KeyValueFields { create_revision, mod_revision, version, lease, ..Default::default() };
+    KeyValue::new(fields, key.0, value.0)
 }
 
 #[cfg(test)]
