@@ -28,8 +28,12 @@ pub(crate) trait Mirror<'a, T>: Sized {
     }
 }
 
+/// Has no value, so no bytes decode to it.
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(super) enum Retired {}
+
 /// Declares a wire form: `struct PutV1 for PutRequest { .. }`, or the same for an enum. The fields of a tuple variant
-/// need names too.
+/// need names too. `[Name]` reserves the number of a variant that no longer exists.
 macro_rules! mirror {
     (
         $(#[$attribute:meta])*
@@ -56,7 +60,7 @@ macro_rules! mirror {
     (
         $(#[$attribute:meta])*
         $visibility:vis enum $mirror:ident $(<$a:lifetime>)? for $type:ident {
-            $($variant:ident
+            $($([$retired:ident])* $variant:ident
                 $(($($(#[$item_note:meta])* $item:ident: $item_wire:ty),*))?
                 $({ $($(#[$note:meta])* $field:ident: $wire:ty),* })?,
             )*
@@ -65,7 +69,10 @@ macro_rules! mirror {
         $(#[$attribute])*
         #[derive(serde::Serialize, serde::Deserialize)]
         $visibility enum $mirror $(<$a>)? {
-            $($variant $(($($(#[$item_note])* $item_wire),*))? $({ $($(#[$note])* $field: $wire),* })?,)*
+            $(
+                $($retired($crate::store::codec::mirror::Retired),)*
+                $variant $(($($(#[$item_note])* $item_wire),*))? $({ $($(#[$note])* $field: $wire),* })?,
+            )*
         }
 
         impl<'a> Mirror<'a, $type> for $mirror $(<$a>)? {
@@ -140,5 +147,15 @@ impl<'a, T, M: Mirror<'a, T>> Mirror<'a, Vec<T>> for Vec<M> {
 
     fn restore_with(self, input: Option<&Bytes>) -> Vec<T> {
         self.into_iter().map(|mirror| mirror.restore_with(input)).collect()
+    }
+}
+
+impl<'a, T, E, M: Mirror<'a, T>, F: Mirror<'a, E>> Mirror<'a, Result<T, E>> for Result<M, F> {
+    fn of(value: &'a Result<T, E>) -> Self {
+        value.as_ref().map(M::of).map_err(F::of)
+    }
+
+    fn restore_with(self, input: Option<&Bytes>) -> Result<T, E> {
+        self.map(|mirror| mirror.restore_with(input)).map_err(|mirror| mirror.restore_with(input))
     }
 }

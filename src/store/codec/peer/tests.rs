@@ -72,6 +72,20 @@ fn golden_messages() {
 }
 
 #[test]
+fn retired_numbers_are_refused_and_later_ones_stay() {
+    let payload = |body: &[u8]| Bytes::from([&[0; 8], body].concat());
+    for number in [6, 10, 11, 13] {
+        assert!(
+            decode_request(&payload(&[number])).is_err() && decode_request(&payload(&[number, 0])).is_err()
+        );
+    }
+    assert!(decode_reply(&payload(&[13, 0])).is_err());
+    assert_eq!(decode_request(&payload(&[7])), Ok((0, Request::ReadIndex)));
+    assert_eq!(decode_request(&payload(&[12, 9])), Ok((0, Request::Digest(9))));
+    assert_eq!(decode_reply(&payload(&[15, 0])), Ok((0, Reply::Digest(None))));
+}
+
+#[test]
 fn golden_welcome() {
     let welcome = Welcome::Accepted { incarnation: 1, level: (1, 2), directory: DataDirectory::default() };
     let payload = [0, 1, 1, 2, 0, 0, 5];
