@@ -19,7 +19,7 @@ use prost::Message;
 use sim_check::monitoring::Page;
 use sim_check::{Checked, Outcome, Violation};
 use sim_workloads::clients::monitor::{Monitor, Probe, read_page};
-use sim_workloads::clients::session::Session;
+use sim_workloads::clients::session::{CallOptions, Session};
 use sim_workloads::clients::transport::plain::{self, HttpClient, Reply};
 use sim_workloads::clients::transport::{WINDOW_BYTES, framed};
 use sim_workloads::cluster::{CLIENT_PORT, Cluster, ClusterShape, certificates};
@@ -243,7 +243,17 @@ impl Examiner {
 
     /// Sends a request through the session. It must end with `error`, or succeed if that is empty.
     pub async fn call(&mut self, what: &str, request: Request, error: &str) -> Checked {
-        let found = match self.session.call(request).await {
+        self.call_with(what, request, CallOptions::default(), error).await
+    }
+
+    pub async fn call_with(
+        &mut self,
+        what: &str,
+        request: Request,
+        options: CallOptions,
+        error: &str,
+    ) -> Checked {
+        let found = match self.session.call_with(request, options).await {
             Some(Outcome::Response(_)) => String::new(),
             Some(Outcome::Failure(failure)) => failure.text,
             _ => "(no response)".to_owned(),

@@ -1,15 +1,18 @@
 //! Requests take the time that distance and bandwidth demand, and little more.
 
+use std::time::Duration;
+
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
 use futures_util::future::{try_join, try_join_all};
 use pb::request_op::Request as Op;
 use sim_check::Checked;
+use sim_workloads::clients::session::CallOptions;
 use sim_workloads::clients::transport::plain::{self, HttpClient};
 use tonic::Code;
 
 use super::examiner::*;
-use super::placement::{leader, move_leader, others, restart, set_distance, set_sync, term};
+use super::placement::{leader, others, restart, set_distance, set_sync, term};
 
 /// The ms of a range or a delete of a missing key with `bytes` bytes. Both have the same encoding.
 async fn time(it: &Examiner, http: &HttpClient, path: &str, bytes: usize) -> Examined<u64> {
@@ -90,25 +93,32 @@ pub async fn bulk_writer(it: &mut Examiner) -> Checked {
     restart(it, &it.run.members).await
 }
 
-/// A follower that applies nothing still answers small writes. The history checks judge those responses.
+/// A follower whose disk cannot follow a bulk writer still answers small writes. The history checks judge those responses.
 pub async fn lagging_member(it: &mut Examiner) -> Checked {
     const SYNC_MS: u64 = 40_000;
-    let (old, slow) = (it.use_follower()?, it.member());
-    let new = others(it, old).into_iter().find(|node| *node != slow).expect("three members");
-    it.call("a put", Request::Put(put("late", 2000)), "").await?;
+    let (leader, slow) = (it.use_follower()?, it.member());
     set_sync(it, slow, Some(SYNC_MS));
-    // It takes no entries until it has saved its vote.
-    move_leader(it, new).await?;
-    it.use_member(slow);
-    pause(1000).await;
+    // The leader sends only so many bytes that the follower has not synced.
+    while it.view()?.revision() == it.run.checks().revision() {
+        it.use_member(leader);
+        let http = it.connect().await?;
+        try_join_all([(); 3].map(|()| time(it, &http, DELETE, 1_400_000))).await?;
+        it.call("a put", Request::Put(put("late", 2000)), "").await?;
+        it.use_member(slow);
+        pause(300).await;
+    }
     let (applied, replace) = (it.view()?.revision(), pb::PutRequest { prev_kv: true, ..put("late", 10) });
-    it.call("a put that returns the old value", Request::Put(replace.clone()), "").await?;
-    let ops = vec![Op::RequestPut(replace), Op::RequestRange(range("late"))];
-    it.call("a transaction", Request::Txn(txn(ops, Vec::new())), "").await?;
+    let ops = vec![Op::RequestPut(replace.clone()), Op::RequestRange(range("late"))];
     let with_lease = pb::PutRequest { lease: 99, ..put("late", 1) };
-    it.call("a put that fails", Request::Put(with_lease), "etcdserver: requested lease not found").await?;
-    it.call("a delete", Request::DeleteRange(pb::DeleteRangeRequest { prev_kv: true, ..delete("late") }), "")
-        .await?;
+    for (what, request, error) in [
+        ("a put that returns the old value", Request::Put(replace), ""),
+        ("a transaction", Request::Txn(txn(ops, Vec::new())), ""),
+        ("a put that fails", Request::Put(with_lease), "etcdserver: requested lease not found"),
+        ("a delete", Request::DeleteRange(pb::DeleteRangeRequest { prev_kv: true, ..delete("late") }), ""),
+    ] {
+        let options = CallOptions { deadline: Some(Duration::from_secs(2)), ..CallOptions::default() };
+        it.call_with(what, request, options, error).await?;
+    }
     let stale = pb::RangeRequest { serializable: true, ..range("late") };
     let found: pb::RangeResponse = it.unary(RANGE, message(&stale)).await?;
     it.expect("the keys that the lagging member finds after its delete", found.count, 0)?;
