@@ -7,7 +7,8 @@
 //! reads and new watches must then wait for its revision.
 
 use std::convert::Infallible;
-use std::future::pending;
+use std::future::{pending, poll_fn};
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -27,23 +28,24 @@ use crate::types::{KeyValue, RequestId, Response, ResponseOp};
 const SUSPICIOUS: Duration = Duration::from_millis(250);
 
 impl<R: Runtime> Node<R> {
-    /// Completes the pending write with the leader's outcome, if necessary. It must be polled before the write is sent.
+    /// Completes the pending write with the leader's outcome, if necessary. Poll it before the write, in the same task.
     pub(super) fn rescue_write(
         &self,
         id: RequestId,
         is_small_write: bool,
         context: RequestContext,
     ) -> impl Future<Output = Infallible> + Send {
-        let Some(place) = (is_small_write && self.may_lag())
-            .then(|| self.inner.published.pending().begin_question())
-            .flatten()
-        else {
+        if !is_small_write || !self.may_lag() {
             return Either::Left(pending());
-        };
+        }
         Either::Right(Box::pin(async move {
             let (deadline, question) = (self.deadline(context), outcome::encode_question(id));
-            let due = R::now() + (deadline - R::now()) / 2;
-            let answer = self.inner.consensus.read_at_leader(Purpose::Forward, question, deadline).await;
+            let (consensus, due) = (&self.inner.consensus, R::now() + (deadline - R::now()) / 2);
+            // This needs no waker: a write without a leader wakes the task for each of its attempts.
+            poll_fn(|_| if consensus.forwards() { Poll::Ready(()) } else { Poll::Pending }).await;
+            let place = self.inner.published.pending().begin_question();
+            let Some(place) = place else { return pending().await };
+            let answer = consensus.read_at_leader(Purpose::Forward, question, deadline).await;
             drop(place);
             if let Some(outcome) = answer.and_then(|answer| outcome::decode_answer(&answer)) {
                 R::sleep_until(due).await;

@@ -134,6 +134,11 @@ impl<R: Runtime> Consensus<R> {
         self.member.send_to_leader(Purpose::Control, message).await
     }
 
+    /// Whether a proposal would be forwarded now.
+    pub(crate) fn forwards(&self) -> bool {
+        self.member.other_leader().is_some()
+    }
+
     /// The leader's result of [`Request::Read`]. `None` as with [`Consensus::ask_leader`], or at `deadline`.
     pub(crate) async fn read_at_leader(
         &self,
@@ -141,9 +146,7 @@ impl<R: Runtime> Consensus<R> {
         question: Bytes,
         deadline: Instant,
     ) -> Option<Bytes> {
-        let RaftMember { leadership, local, peers, .. } = &*self.member;
-        let leader =
-            leadership.unsaved().or(leadership.current()).filter(|leader| leader.id != local.member_id)?;
+        let (RaftMember { leadership, peers, .. }, leader) = (&*self.member, self.member.other_leader()?);
         let link = peers.link(leader.id, self.member.open_way(leader, purpose)).ok()?;
         let answer = select(link.submit(Request::Read(question)), leadership.superseded(leader));
         match timeout::<R, _>(deadline - R::now(), answer).await? {
@@ -206,6 +209,14 @@ impl<R: Runtime> RaftMember<R> {
         }
     }
 
+    /// The newest leader that this member has heard of, unless it is this member.
+    fn other_leader(&self) -> Option<Leader> {
+        self.leadership
+            .unsaved()
+            .or(self.leadership.current())
+            .filter(|leader| leader.id != self.local.member_id)
+    }
+
     /// The link for a request to `leader`. After a partition the control link may still wait for a dial that was lost, and
     /// reads and keep-alives must not take longer than writes.
     fn open_way(&self, leader: Leader, preferred: Purpose) -> Purpose {
@@ -215,11 +226,7 @@ impl<R: Runtime> RaftMember<R> {
     /// As [`Consensus::ask_leader`]. `None` also if this member has become the leader.
     pub async fn send_to_leader(&self, purpose: Purpose, message: Request) -> Option<Reply> {
         // This member may have become the leader since the request was queued. The next attempt is served here.
-        let leader = self
-            .leadership
-            .unsaved()
-            .or(self.leadership.current())
-            .filter(|leader| leader.id != self.local.member_id)?;
+        let leader = self.other_leader()?;
         let limit =
             Duration::from_millis(request_timeout_ms(self.leadership.election_timeout.as_millis() as u64));
         let call = self.peers.call(leader.id, self.open_way(leader, purpose), message, limit);

@@ -41,6 +41,7 @@ struct Propose<'a, R: Runtime, P> {
 
 impl<R: Runtime, P: Fn() -> bool + Sync> Call for Propose<'_, R, P> {
     type Response = LogPosition;
+    const IS_EAGER: bool = true;
 
     async fn attempt(&self, leader: Leader) -> Result<LogPosition, Miss> {
         let (member, envelope) = (self.member, &self.envelope);

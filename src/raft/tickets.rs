@@ -117,7 +117,7 @@ impl<R: Runtime> RaftMember<R> {
     /// Lets the leader void the ticket, and applies its log. Never completes once that leader is replaced.
     async fn apply_voided(&self, Sent { leader, ticket, .. }: Sent) {
         self.tickets.epoch.fetch_max(ticket.epoch + 1, Ordering::Relaxed);
-        while self.leadership.current() == Some(leader) && !mutant!(ResetProposalWaits) {
+        while self.leadership.knows(leader) && !mutant!(ResetProposalWaits) {
             let void = self.peers.call(leader.id, Purpose::Forward, Request::Void(ticket), VOID_TIMEOUT);
             if let Ok(Reply::ReadIndex(Ok(Some(index)))) = void.await {
                 sometimes!("a leader voids the ticket of a broken connection");

@@ -76,7 +76,7 @@ impl<R: Runtime> RaftView<R> {
     }
 
     /// A new leader that openraft does not report yet, because this member is still saving its vote. That takes seconds
-    /// on a slow disk, and keep-alives must not wait for it.
+    /// on a slow disk, and requests must not wait for it.
     pub(super) fn unsaved(&self) -> Option<Leader> {
         let (heard, _) = (*lock(&self.heard))?;
         let vote = self.server.borrow_watched().vote;
@@ -118,12 +118,17 @@ impl<R: Runtime> RaftView<R> {
         self.wait_for(|current| (current != known).then_some(())).await;
     }
 
-    /// Waits until this member knows that the time of `leader` is over.
-    pub(super) async fn replaced(&self, leader: Leader) {
-        self.changed_from(Some(leader)).await;
+    /// Whether `leader` is the last known one, or the [unsaved](Self::unsaved) one.
+    pub(super) fn knows(&self, leader: Leader) -> bool {
+        self.current() == Some(leader) || self.unsaved() == Some(leader)
     }
 
-    /// The same for a leader that may be [unsaved](Self::unsaved).
+    /// Waits until this member knows that the time of `leader` is over.
+    pub(super) async fn replaced(&self, leader: Leader) {
+        self.wait_for(|_| (!self.knows(leader)).then_some(())).await;
+    }
+
+    /// The same, but an unsaved successor is enough.
     pub(super) async fn superseded(&self, leader: Leader) {
         self.wait_for(|current| (self.unsaved().or(current) != Some(leader)).then_some(())).await;
     }

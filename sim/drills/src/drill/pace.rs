@@ -12,7 +12,7 @@ use sim_workloads::clients::transport::plain::{self, HttpClient};
 use tonic::Code;
 
 use super::examiner::*;
-use super::placement::{leader, others, restart, set_distance, set_sync, term};
+use super::placement::{leader, move_leader, others, restart, set_distance, set_sync, term};
 
 /// The ms of a range or a delete of a missing key with `bytes` bytes. Both have the same encoding.
 async fn time(it: &Examiner, http: &HttpClient, path: &str, bytes: usize) -> Examined<u64> {
@@ -104,6 +104,13 @@ pub async fn lagging_member(it: &mut Examiner) -> Checked {
         let http = it.connect().await?;
         try_join_all([(); 3].map(|()| time(it, &http, DELETE, 1_400_000))).await?;
         it.call("a put", Request::Put(put("late", 2000)), "").await?;
+        it.use_member(slow);
+        pause(300).await;
+    }
+    // Nor do writes wait until it has saved its vote for a new leader.
+    if it.random.coin() {
+        move_leader(it, others(it, leader).into_iter().find(|node| *node != slow).expect("three members"))
+            .await?;
         it.use_member(slow);
         pause(300).await;
     }
