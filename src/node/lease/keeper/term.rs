@@ -14,6 +14,8 @@ use crate::store::codec::peer::Refusal;
 use crate::types::limits::{DELEGATION_LEVEL, MAX_TICK_RENEWALS};
 use crate::types::{LeaseId, LeaseTick};
 
+const APPLY_POLL: Duration = Duration::from_millis(20);
+
 pub(super) struct Term<W> {
     pub delegated: Delegated,
     /// Keep-alives for the next ticks.
@@ -36,9 +38,10 @@ enum Work<W> {
     ExpiryRound {
         due: Instant,
     },
-    /// That round has ended late, and the tick waits for keep-alives.
+    /// That round has ended late, and the tick waits for keep-alives, unless a `check` shows that nothing is due.
     Lenient {
         until: Instant,
+        check: Instant,
     },
     Tick(Proposed<W>),
     Failed {
@@ -87,7 +90,7 @@ impl<W> Term<W> {
     pub fn next_timer(&self) -> Option<Instant> {
         match self.work {
             Work::Idle { check, .. } => check,
-            Work::Lenient { until: at } | Work::Failed { retry_at: at } => Some(at),
+            Work::Lenient { check: at, .. } | Work::Failed { retry_at: at } => Some(at),
             Work::StartingImported | Work::Round | Work::ExpiryRound { .. } | Work::Tick(_) => None,
         }
     }
@@ -120,7 +123,7 @@ impl<W> Term<W> {
     pub fn on_timer(&mut self, at: Surroundings<'_>, out: &mut Vec<Action<W>>) {
         match self.work {
             Work::Idle { .. } => self.wake(at, out),
-            Work::Lenient { .. } => self.work = self.tick(at, out),
+            Work::Lenient { until, .. } => self.work = self.tick_leniently(at, until, out),
             Work::Failed { .. } => self.work = self.resume(at, out),
             _ => unreachable!("no timer runs beside a job"),
         }
@@ -232,7 +235,16 @@ impl<W> Term<W> {
         }
         sometimes!("a due lease waits for keep-alives after an outage", delay > LATE);
         self.schedule.run_clock(at.now, Some(at.now + delay + LATE));
-        Work::Lenient { until: at.now + delay }
+        self.tick_leniently(at, at.now + delay, out)
+    }
+
+    fn tick_leniently(&mut self, at: Surroundings<'_>, until: Instant, out: &mut Vec<Action<W>>) -> Work<W> {
+        if at.now >= until || !self.may_expire(at) {
+            return self.tick(at, out);
+        }
+        // Keep-alives that need a tick wait too, so look again once apply has caught up with a preview.
+        let check = if self.has_all_ticks(at) { until } else { until.min(at.now + APPLY_POLL) };
+        Work::Lenient { until, check }
     }
 
     /// Proposes a tick that delegates new leases and those with a waiting keep-alive, and returns idle ones.

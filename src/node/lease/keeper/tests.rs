@@ -145,3 +145,20 @@ fn a_keep_alive_never_gets_the_ttl_of_an_earlier_lease_with_its_id() {
         assert!(matches!(answers[..], [Action::Answer(_, Ok(8))]));
     }
 }
+
+#[test]
+fn a_late_round_holds_up_no_keep_alive_once_it_is_clear_that_nothing_expires() {
+    let mut leader = Leader::elect(DELEGATION_LEVEL);
+    let actions = leader.step(Event::Done(Ok(Vec::new())));
+    // Only a preview has answered the first tick, so the next one needs a round.
+    assert!(leader.run_until(actions, |state| state.leases().term() == 1).is_empty());
+    let (keep_alives, unapplied_revokes) = (vec![KeepAlive { lease: 8, waiter: () }], Some(BTreeSet::new()));
+    let actions = leader.step(Event::KeepAlives(Confirmed { term: 1, keep_alives, unapplied_revokes }));
+    assert!(matches!(actions[..], [Action::Start(Job::ExpiryRound)]));
+    leader.now += Duration::from_millis(400);
+    assert!(leader.go_on(actions).is_empty());
+    let ended = leader.now;
+    leader.publish();
+    assert!(matches!(leader.wait()[..], [Action::Start(Job::Tick(_))]));
+    assert!(leader.now - ended < Duration::from_millis(50));
+}
