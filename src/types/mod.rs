@@ -7,7 +7,6 @@
 #[doc(hidden)]
 pub mod allocations;
 mod auth;
-pub(crate) mod avl;
 mod command;
 mod disposal;
 mod error;

@@ -1,24 +1,28 @@
 //! An interval tree: an AVL tree of key ranges, in which each node knows how far the ranges below it reach.
 
+use std::cmp::Ordering;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::KeyRange;
-use super::avl::{Item, Tree};
 
 /// A map that finds the entries whose range contains a key. A clone copies a pointer.
 ///
 /// `K` is a range, or has one and is ordered by that first.
 #[derive(Clone, Debug)]
-pub(crate) struct RangeTree<K, V>(Tree<Entry<K, V>>);
+pub(crate) struct RangeTree<K, V>(Option<Arc<Node<K, V>>>);
 
 #[derive(Clone, Debug)]
-struct Entry<K, V> {
+struct Node<K, V> {
     range: K,
     value: V,
     /// The greatest end in this subtree.
     reach: End<Bytes>,
+    height: u8,
+    /// The smaller and the greater ranges. Invariant: their heights differ by at most 1.
+    children: [RangeTree<K, V>; 2],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,79 +56,125 @@ impl AsRef<KeyRange> for KeyRange {
     }
 }
 
-impl<K: AsRef<KeyRange> + Clone, V: Clone> Item for Entry<K, V> {
-    fn summarize(&mut self, children: [Option<&Self>; 2]) {
-        let below = children.into_iter().flatten().map(|child| child.reach.map(|key| key));
+impl<K: AsRef<KeyRange> + Ord + Clone, V: Clone> Node<K, V> {
+    /// Derives `height` and `reach` from the children.
+    fn update(&mut self) {
+        self.height = 1 + self.children[0].height().max(self.children[1].height());
+        let below = self.children.iter().flat_map(|child| &child.0).map(|child| child.reach.map(|key| key));
         let reach = below.fold(end_of(self.range.as_ref()), End::max);
         // An equal end would keep the buffer of a removed range, which nobody is charged for.
         if reach.map(|key| key.as_ptr_range()) != self.reach.map(|key| key.as_ptr_range()) {
             self.reach = reach.map(|key| Bytes::clone(key));
         }
     }
+
+    /// The side that is higher by more than `tolerance`.
+    fn higher_side(&self, tolerance: u8) -> Option<usize> {
+        (0..2).find(|side| self.children[*side].height() > self.children[1 - side].height() + tolerance)
+    }
 }
 
 impl<K, V> Default for RangeTree<K, V> {
     fn default() -> Self {
-        RangeTree(Tree::default())
+        RangeTree(None)
     }
 }
 
 impl<K: AsRef<KeyRange> + Ord + Clone, V: Clone> RangeTree<K, V> {
     pub fn height(&self) -> u8 {
-        self.0.height()
+        self.0.as_ref().map_or(0, |node| node.height)
     }
 
     /// Any value.
     pub fn any(&self) -> Option<&V> {
-        Some(&self.0.root()?.item.value)
+        Some(&self.0.as_ref()?.value)
     }
 
     pub fn get_mut(&mut self, range: &K) -> Option<&mut V> {
-        Some(&mut self.0.get_mut(|entry| range.cmp(&entry.range))?.value)
+        let node = self.root()?;
+        match range.cmp(&node.range) {
+            Ordering::Equal => Some(&mut node.value),
+            order => node.children[usize::from(order.is_gt())].get_mut(range),
+        }
     }
 
     /// Adds an entry that the tree does not have.
     pub fn insert(&mut self, range: K, value: V) {
-        let new = Entry { range: range.clone(), value, reach: End::Open };
-        let insert = |old: Option<_>| {
-            assert!(old.is_none(), "a range is indexed once");
-            Some(new)
-        };
-        self.0.edit(|entry| range.cmp(&entry.range), insert);
+        if let Some(node) = self.root() {
+            let order = range.cmp(&node.range);
+            assert!(order.is_ne(), "a range is indexed once");
+            node.children[usize::from(order.is_gt())].insert(range, value);
+        } else {
+            let children = Default::default();
+            self.0 = Some(Arc::new(Node { range, value, reach: End::Open, height: 0, children }));
+        }
+        self.balance();
     }
 
     /// Removes an entry that the tree has.
     pub fn remove(&mut self, range: &K) {
-        let remove = |old: Option<_>| {
-            assert!(old.is_some(), "the range is indexed");
-            None
-        };
-        self.0.edit(|entry| range.cmp(&entry.range), remove);
+        let node = self.root().expect("the range is indexed");
+        match range.cmp(&node.range) {
+            Ordering::Equal => match node.children[1].pop_first() {
+                Some(next) => (node.range, node.value) = next,
+                None => self.0 = node.children[0].0.take(),
+            },
+            order => node.children[usize::from(order.is_gt())].remove(range),
+        }
+        self.balance();
+    }
+
+    fn root(&mut self) -> Option<&mut Node<K, V>> {
+        self.0.as_mut().map(Arc::make_mut)
+    }
+
+    fn pop_first(&mut self) -> Option<(K, V)> {
+        if let Some(first) = self.root()?.children[0].pop_first() {
+            self.balance();
+            return Some(first);
+        }
+        let Node { range, value, children: [_, greater], .. } = Arc::unwrap_or_clone(self.0.take()?);
+        *self = greater;
+        Some((range, value))
+    }
+
+    /// Restores the root's invariants after one insertion or removal below it.
+    fn balance(&mut self) {
+        let Some(node) = self.root() else { return };
+        let Some(side) = node.higher_side(1) else { return node.update() };
+        let child = &mut node.children[side];
+        if child.0.as_ref().and_then(|it| it.higher_side(0)) == Some(1 - side) {
+            child.lift(1 - side);
+        }
+        self.lift(side);
+    }
+
+    /// Makes the child on `side` the root.
+    fn lift(&mut self, side: usize) {
+        let old = self.root().expect("a tree that leans has a root");
+        let mut lifted = std::mem::take(&mut old.children[side]);
+        let new = lifted.root().expect("the higher side has a node");
+        old.children[side] = std::mem::take(&mut new.children[1 - side]);
+        old.update();
+        new.children[1 - side] = std::mem::take(self);
+        new.update();
+        *self = lifted;
     }
 
     /// Calls `visit` with each entry whose range contains `key`, until it breaks.
     pub fn visit<B>(&self, key: &[u8], visit: &mut impl FnMut(&K, &V) -> ControlFlow<B>) -> ControlFlow<B> {
-        Self::visit_in(&self.0, key, visit)
-    }
-
-    fn visit_in<B>(
-        tree: &Tree<Entry<K, V>>,
-        key: &[u8],
-        visit: &mut impl FnMut(&K, &V) -> ControlFlow<B>,
-    ) -> ControlFlow<B> {
-        let at_key = End::At { key, is_included: true };
-        let Some(node) = tree.root().filter(|node| node.item.reach.map(|end| &end[..]) >= at_key) else {
-            return ControlFlow::Continue(());
-        };
-        let range = node.item.range.as_ref();
-        Self::visit_in(&node.children[0], key, visit)?;
+        let reaches =
+            |node: &&Node<K, V>| node.reach.map(|end| &end[..]) >= End::At { key, is_included: true };
+        let Some(node) = self.0.as_deref().filter(reaches) else { return ControlFlow::Continue(()) };
+        let range = node.range.as_ref();
+        node.children[0].visit(key, visit)?;
         if range.key.as_ref() > key {
             return ControlFlow::Continue(());
         }
         if range.contains(key) {
-            visit(&node.item.range, &node.item.value)?;
+            visit(&node.range, &node.value)?;
         }
-        Self::visit_in(&node.children[1], key, visit)
+        node.children[1].visit(key, visit)
     }
 }
 
