@@ -63,15 +63,14 @@ impl<R: Runtime> RaftMember<R> {
     }
 
     /// Whether a new member could replay this log from its beginning, although a member of the previous release would
-    /// apply its numbered writes of format 1 differently, or exit at the level from before a downgrade. Without the first
-    /// entry it receives a snapshot instead.
+    /// exit at the level from before a downgrade. Without the first entry it receives a snapshot instead.
     pub fn must_purge_first_entry(&self) -> bool {
         let has_checkpoint = self.store.durable.borrow().is_some();
         if !has_checkpoint || self.wal.purged().is_some() {
             return false;
         }
         let state = &self.store.lock().state;
-        state.has_clients_of_format_1() || state.downgrade().is_some_and(|it| state.level() < it.newer_level)
+        state.downgrade().is_some_and(|it| state.level() < it.newer_level)
     }
 
     /// Lets openraft take the last checkpoint as its snapshot. `None` if openraft has ended.

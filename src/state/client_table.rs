@@ -35,11 +35,6 @@ impl ClientTable {
         self.clients.values()
     }
 
-    /// Whether `user` has a client.
-    pub fn has_user(&self, user: UserId) -> bool {
-        self.by_use.contains_key(&user)
-    }
-
     /// The number of a client's last write.
     pub fn sequence(&self, client: ClientKey) -> Option<u64> {
         self.clients.get(&client).map(|record| record.sequence)

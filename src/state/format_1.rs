@@ -2,9 +2,6 @@
 //!
 //! Format 1 did not store the user of a numbered write, so its clients belong to [`ANY_USER`]. Members migrate with
 //! different checkpoints. They only agree afterwards if the writes in their logs are stored under that user, too.
-//!
-//! Release 0.1.1 lacks these rules. A member therefore saves a checkpoint after each entry that needs them, and purges
-//! the start of its log so that new members receive a snapshot. Only then does it report a downgrade's storage version.
 
 use super::State;
 pub(crate) use super::digest::format_1::convert_sum;
@@ -29,18 +26,13 @@ pub(crate) fn keep_numbering(mut envelope: Envelope) -> Envelope {
 impl State {
     /// Whether a write counts for [`ANY_USER`] instead of its caller: it is marked, or repeats a write of format 1.
     /// The first release of format 2 lacks this rule, so a downgrade ends the search for repetitions.
-    pub(crate) fn is_numbered_in_format_1(&self, envelope: &Envelope) -> bool {
+    pub(super) fn is_numbered_in_format_1(&self, envelope: &Envelope) -> bool {
         let Some((client, sequence)) = envelope.client else { return false };
         let user = envelope.caller.map_or(0, |caller| caller.user);
         let is_repeated = self.clients.sequence((ANY_USER, client)).is_some_and(|last| sequence <= last)
             && self.clients.sequence((user, client)).is_none()
             && self.downgrade.is_none();
         is_repeated || envelope.request_id.incarnation == MARKED_INCARNATION
-    }
-
-    /// Whether the log may have entries for which [`State::is_numbered_in_format_1`] holds.
-    pub(crate) fn has_clients_of_format_1(&self) -> bool {
-        self.clients.has_user(ANY_USER)
     }
 
     /// Format 1 listed a member only once it had published itself. Lists all of `first`, as the converted log does.

@@ -10,7 +10,7 @@ use etched_proto::etcdserverpb as pb;
 
 use super::client::{eventually, put};
 use super::contents;
-use super::fixture::{FORMAT_1, FORMAT_2, FORMAT_3, Folder, RELEASES, succeed};
+use super::fixture::{FORMAT_1, FORMAT_2, FORMAT_3, Folder, RELEASES};
 use super::member::{CURRENT, Member, RECORDED_PEERS, assert_equal_digests, reserve_recorded_peers};
 use crate::launch::free_address;
 
@@ -149,31 +149,6 @@ fn a_log_of_format_1_moves_to_another_disk() {
     member.flags.push(format!("--wal-dir={}", folder.path("log")));
     member.start(CURRENT);
     assert_answers(&member, &folder);
-}
-
-/// fc9b338 would replay the numbered writes of format 1 differently.
-#[test]
-fn a_downgrade_waits_for_a_checkpoint_with_the_numbered_writes_of_format_1() {
-    let folder = Folder::unpack(FORMAT_1, "log-only");
-    let mut member = Member::single(&folder);
-    member.start(CURRENT);
-    let action = pb::downgrade_request::DowngradeAction::Enable.into();
-    eventually("the older build may start", || {
-        let enabled = member
-            .root()
-            .call::<()>("Maintenance/Downgrade", pb::DowngradeRequest { action, version: "3.6".into() });
-        member.version().find(r#""storage":"3.6.0""#).ok_or(enabled)
-    });
-    // A member that is added later must not be able to replay them either.
-    eventually("the log's beginning is purged", || {
-        let dump = Command::new(CURRENT).args(["util", "log", "dump", &member.data_dir]).output();
-        String::from_utf8_lossy(&dump.expect("it runs").stdout).find(r#""kind":"purged""#).ok_or("no purge")
-    });
-    member.kill();
-    assert!(
-        succeed(Command::new(CURRENT).args(["util", "checkpoint", "dump", &member.data_dir]))
-            .contains("app/2/y")
-    );
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io;
 
-use super::database;
+use super::codec::meta;
 use super::files::{self, IDENTITY};
 use super::log::{LogReader, next_index};
 use crate::legacy::format_1::codec::batch::Segment;
@@ -13,7 +13,7 @@ use crate::legacy::format_1::codec::identity::{self, Format, Owner};
 use crate::legacy::format_2;
 use crate::runtime::{Disk, Runtime, names_in};
 use crate::state::members::id;
-use crate::store::checkpoint::{self, Loaded};
+use crate::store::checkpoint::{self, CheckpointError, Loaded};
 use crate::store::codec::log::{HEAD_BYTES, Record};
 use crate::store::codec::{CodecError, envelope, membership};
 use crate::store::wal::WalError;
@@ -186,7 +186,10 @@ async fn read_checkpoint<R: Runtime>(disk: &R::Disk) -> Result<Option<Loaded>, O
     if !names.iter().any(|name| name == format_2::FILE) {
         return Ok(None);
     }
-    match database::read::<R>(disk.subdirectory(checkpoint::DIRECTORY)).await {
+    // It differs from one of format 2 only in its meta row.
+    let folder = disk.subdirectory(checkpoint::DIRECTORY);
+    let work = R::spawn_blocking("checkpoint", move || format_2::read(&folder, meta::decode, |_| Ok(())));
+    match work.await.unwrap_or(Err(CheckpointError::Stopped)) {
         Ok(loaded) => Ok(Some(loaded)),
         Err(error) if error.is_io() => Err(unreadable(&path, &error)),
         Err(error) => Err(damaged(&path, &error, "")),

@@ -6,7 +6,6 @@
 //! 4. Rename the new files over the old ones, the identity last.
 
 pub(crate) mod codec;
-mod database;
 mod directory;
 mod files;
 mod log;

@@ -341,7 +341,7 @@ impl<R: Runtime> Store<R> {
         effects: &mut Effects,
     ) -> AppliedEntry {
         let state = &mut replica.state;
-        let (level, is_numbered) = (state.level(), state.is_numbered_in_format_1(&envelope));
+        let level = state.level();
         let (compact_revision, refused, began) = (state.compact_revision(), refusals::<R>(state), R::now());
         let applied = effects.adopt(state, executed).unwrap_or_else(|| {
             or_crash::<R, _>(position, envelope.request_id, || state.apply_resolved(&envelope, &resolved))
@@ -355,7 +355,7 @@ impl<R: Runtime> Store<R> {
             let (revision, auth_revision) = (state.revision(), state.view().auth().revision());
             R::observe(Observation::RevisionRaised { index: position.index, revision, auth_revision });
         }
-        if is_numbered || state.level() < level {
+        if state.level() < level {
             // The older version needs a checkpoint that has this entry.
             replica.lowered_at = Some(position.index);
             self.want_save(Urgency::Soon);
