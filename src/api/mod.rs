@@ -37,9 +37,6 @@ use std::time::Duration;
 /// For the fuzzer.
 #[cfg(mutants)]
 pub use self::http::h2_rewriter::Rewriter as AuthorityRewriter;
-/// hyper's I/O traits for a stream, for the simulator's HTTP clients.
-#[cfg(mutants)]
-pub use crate::transport::hyper_adapter::HyperIo as HyperStream;
 pub use listener::{serve, serve_monitoring};
 pub(crate) use spans::{SpanSettings, Spans};
 

@@ -1,5 +1,4 @@
 //! What clients, peers and buckets have in common above a socket: TLS and plain HTTP.
 
-pub(crate) mod hyper_adapter;
 pub(crate) mod pages;
 pub mod tls;

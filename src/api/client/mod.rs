@@ -1,6 +1,7 @@
 //! A gRPC channel for tonic's generated clients, on any runtime. Tests, benchmarks and the simulator use it, and the
 //! program to find its cluster in the registry of another one.
 
+mod executor;
 mod keys;
 mod operator;
 
@@ -14,12 +15,13 @@ use std::task::{Context, Poll};
 use http::{Request, Response, Uri, uri};
 use hyper::body::Incoming;
 use hyper::client::conn::http2::{Builder, SendRequest};
+use hyper_util::rt::TokioIo;
 use tonic::body::Body;
 use tower::Service;
 
 use crate::runtime::{Net, Runtime};
-use crate::transport::hyper_adapter::{Executor, HyperIo};
 use crate::types::Url;
+use executor::Executor;
 
 /// Response data that a member may send on one stream before the client reads it.
 const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
@@ -56,7 +58,7 @@ impl GrpcChannel {
         let (sender, connection) = Builder::new(Executor::<R>::default())
             .initial_stream_window_size(window)
             .initial_connection_window_size(4 * 1024 * 1024)
-            .handshake(HyperIo::new(stream))
+            .handshake(TokioIo::new(stream))
             .await
             .map_err(|error| failed(error.to_string()))?;
         let connection = async move {

@@ -14,6 +14,7 @@ use http_body::Body;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
 
 use super::closing::{ConnectionError, closed};
 use super::door::{self, ChargedBody, MAX_HEAD_BYTES};
@@ -30,7 +31,6 @@ use crate::node::sharing::budgets::ClientMemory;
 use crate::runtime::channel::oneshot;
 use crate::runtime::sync::Mutex;
 use crate::runtime::{Either, Runtime, Stream, lock, select};
-use crate::transport::hyper_adapter::HyperIo;
 
 /// Time for the last messages of an upgraded connection when the server stops.
 const UPGRADED_GRACE: Duration = Duration::from_secs(1);
@@ -71,7 +71,7 @@ pub async fn serve<R: Runtime, S: Stream, H: Handler>(
     let exchange = Arc::new(Exchange { requests, unread, sending: Mutex::default(), memory });
     let (Exchange { requests, unread, sending, .. }, shared) = (&*exchange, exchange.clone());
     let service = service_fn(move |request| respond(shared.clone(), handler.clone(), request));
-    let mut connection = builder().serve_connection(HyperIo::new(input), service);
+    let mut connection = builder().serve_connection(TokioIo::new(input), service);
     let (mut stop, mut is_half_closed, mut pause) = (Some(stop), false, None);
     let mut grace = pin!(async { R::sleep(HALF_CLOSED_GRACE).await });
     poll_fn(|cx| {

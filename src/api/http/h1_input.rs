@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::{Buf, Bytes};
 use http::{Method, Request, header};
 use http_body::Body;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 
 use super::closing::closed;
 use super::forward_writes::forward_writes;
@@ -22,6 +22,9 @@ use super::rewind::Rewind;
 use crate::node::sharing::budgets::ClientMemory;
 use crate::runtime::sync::Mutex;
 use crate::runtime::{Runtime, lock};
+
+/// Largest read. hyper's buffer is not charged, and doubles whenever a read fills it.
+const READ_BYTES: u64 = 16 * 1024;
 
 /// The state of one connection. Clones share it.
 #[derive(Clone)]
@@ -125,7 +128,7 @@ impl<R: Runtime, S: AsyncRead + Unpin> AsyncRead for Input<R, S> {
             }
             // An idle connection keeps no buffer.
             (this.unread, this.part) = Default::default();
-            if Pin::new(&mut this.stream).poll_read(cx, buffer)?.is_pending() {
+            if Pin::new(&mut (&mut this.stream).take(READ_BYTES)).poll_read(cx, buffer)?.is_pending() {
                 return this.poll_late_head(cx).map(Err);
             }
             let (state, received) = (&mut *lock(&this.requests.0), &buffer.filled()[before..]);

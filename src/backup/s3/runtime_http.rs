@@ -8,6 +8,7 @@ use futures_util::future::BoxFuture;
 use http::Uri;
 use http::header::HOST;
 use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper_util::rt::TokioIo;
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
@@ -16,7 +17,6 @@ use object_store::client::{
 use super::checked_http::answer_limit;
 use super::progress::{Sent, Upload, download};
 use crate::runtime::{Net, Runtime, lock};
-use crate::transport::hyper_adapter::HyperIo;
 use crate::transport::tls::SecureNet;
 
 type Connection = SendRequest<Upload>;
@@ -64,7 +64,7 @@ impl<R: Runtime> RuntimeHttp<R> {
         let (scheme, host) = (uri.scheme_str().unwrap_or("https"), uri.host().unwrap_or_default());
         let port = uri.port_u16().unwrap_or(if scheme == "http" { 80 } else { 443 });
         let stream = self.net.dial(&format!("{scheme}://{host}:{port}")).await?;
-        let (sender, connection) = handshake(HyperIo::new(stream)).await.map_err(io::Error::other)?;
+        let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
         let connection = async move {
             // Requests report the error.
             let _ = connection.await;

@@ -5,7 +5,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use etched::api::HyperStream;
 use etched::api::client::GrpcChannel;
 use etched::runtime::{Instant, Net, Runtime};
 use etched::transport::tls::SecureNet;
@@ -15,6 +14,7 @@ use http::{HeaderMap, HeaderValue, Request, Response, Version, header};
 use http_body_util::{BodyExt, Full, StreamBody};
 use hyper::body::{Frame, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper_util::rt::TokioIo;
 use sim_member::client;
 use sim_world::{SimRuntime, lock};
 use tonic::Status;
@@ -83,7 +83,7 @@ impl HttpClient {
 impl Pool {
     async fn dial(&self) -> io::Result<SendRequest<Body>> {
         let stream = self.net.dial(&self.address).await?;
-        let (mut sender, connection) = handshake(HyperStream::new(stream)).await.map_err(broken)?;
+        let (mut sender, connection) = handshake(TokioIo::new(stream)).await.map_err(broken)?;
         // Requests report the error.
         SimRuntime::spawn("http connection", connection.map(drop)).detach();
         sender.ready().await.map_err(broken)?;
