@@ -15,8 +15,7 @@ use super::http::handler::boxed;
 use super::http::request_body::RequestBody;
 use super::services::call::Call;
 use super::services::{
-    auth, cluster, election, election_leader, health, http_endpoints, insight, kv, lease, lock, maintenance,
-    snapshot, watch,
+    auth, cluster, election, health, http_endpoints, insight, kv, lease, lock, maintenance, watch,
 };
 use super::spans::Spans;
 use crate::node::Node;
@@ -59,12 +58,9 @@ async fn call_service<R: Runtime>(
     node: &Node<R>,
     request: Request<RequestBody>,
 ) -> Result<Response<Body>, Status> {
-    let path = request.uri().path();
-    let call = match service(path) {
+    let call = match service(request.uri().path()) {
         "etcdserverpb.Watch" => return watch::call(node, request),
         "etcdserverpb.Lease" => return lease::call(node, request).await,
-        _ if path == snapshot::PATH => return snapshot::call(node, request).await,
-        _ if election_leader::PATHS.contains(&path) => return election_leader::call(node, request).await,
         // In a list of URLs, two bytes become a string.
         "etcdserverpb.Cluster" => Call::read(node, request, 24).await?,
         _ => Call::read(node, request, 4).await?,
@@ -77,7 +73,7 @@ async fn call_service<R: Runtime>(
         "etchedpb.Insight" => Box::pin(insight::serve(&call)).await,
         "grpc.health.v1.Health" => health::serve(call),
         "v3lockpb.Lock" => Box::pin(lock::serve(&call)).await,
-        "v3electionpb.Election" => Box::pin(election::serve(&call)).await,
+        "v3electionpb.Election" => Box::pin(election::serve(call)).await,
         other => Err(Status::unimplemented(format!("unknown service {other}"))),
     }
 }

@@ -17,6 +17,7 @@ use crate::api::http::request_body::RequestBody;
 use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::node::sharing::account::Charge;
+use crate::node::sharing::budgets::ClientMemory;
 use crate::runtime::Runtime;
 
 /// A request whose message has arrived.
@@ -26,6 +27,7 @@ pub struct Call<'a, R: Runtime> {
     /// For the message and what is made of it. The connection pays, because a lock or an election may keep it for any
     /// time.
     pub charge: Charge,
+    pub memory: ClientMemory,
     uri: Uri,
     anonymous: RequestContext,
     message: Bytes,
@@ -47,7 +49,7 @@ impl<'a, R: Runtime> Call<'a, R> {
         let (message, metadata) =
             (Bytes::copy_from_slice(&message), MetadataMap::from_headers(parts.headers));
         notes::note(node, parts.uri.path(), message.clone());
-        Ok(Call { node, metadata, charge, uri: parts.uri, anonymous, message })
+        Ok(Call { node, metadata, charge, memory, uri: parts.uri, anonymous, message })
     }
 
     pub fn path(&self) -> &str {

@@ -6,6 +6,7 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::call::Call;
+use super::election_leader::{leader, observe};
 use crate::api::convert::response_header;
 use crate::api::grpc::status::{embedded_client_status, unknown_method};
 use crate::node::LeaderKey;
@@ -21,8 +22,8 @@ fn leader_key(leader: Option<pb::LeaderKey>) -> Result<LeaderKey, Status> {
     Ok(LeaderKey { key: leader.key, revision: leader.rev, lease: leader.lease })
 }
 
-/// Serves one request of the service, except for those of `election_leader`.
-pub async fn serve<R: Runtime>(call: &Call<'_, R>) -> Result<Response<Body>, Status> {
+/// Serves one request of the service.
+pub async fn serve<R: Runtime>(call: Call<'_, R>) -> Result<Response<Body>, Status> {
     let node = call.node;
     match call.path() {
         "/v3electionpb.Election/Campaign" => {
@@ -44,6 +45,8 @@ pub async fn serve<R: Runtime>(call: &Call<'_, R>) -> Result<Response<Body>, Sta
             let header = node.resign(leader_key(leader)?, context).await.map_err(embedded_client_status)?;
             call.respond(&pb::ResignResponse { header: Some(response_header(&header)) })
         }
+        "/v3electionpb.Election/Leader" => leader(&call).await,
+        "/v3electionpb.Election/Observe" => observe(call).await,
         other => Err(unknown_method(other)),
     }
 }

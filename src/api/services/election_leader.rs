@@ -5,26 +5,24 @@ use std::time::Duration;
 
 use etched_proto::v3electionpb as pb;
 use futures_util::stream;
-use http::{Request, Response};
+use http::Response;
 use http_body::Frame;
 use http_body_util::StreamBody;
 use prost::Message;
 use tonic::Status;
 use tonic::body::Body;
-use tonic::metadata::MetadataMap;
 
+use super::call::Call;
 use crate::api::convert::response_encoder::{Encoded, RecordFields, Segment, put_loaded, record_len};
 use crate::api::convert::response_header;
 use crate::api::grpc::chunked_body::{bytes_response, chunked_response};
 use crate::api::grpc::framing::{PREFIX_BYTES, message_prefix};
-use crate::api::grpc::metadata::{embedded_client_context, requires_leader};
+use crate::api::grpc::metadata::requires_leader;
 use crate::api::grpc::response::{grpc_response, ok_trailers, trailers};
 use crate::api::grpc::status::{embedded_client_status, status};
 use crate::api::grpc::stream_deadline::StreamDeadline;
-use crate::api::grpc::unary_body::UnaryBody;
 use crate::api::http::door::{FRAME_OVERHEAD_BYTES, SMALL_BYTES};
 use crate::api::http::paid::{Paid, paid, wait_for_charge};
-use crate::api::http::request_body::RequestBody;
 use crate::node::api::{Header, RequestContext};
 use crate::node::sharing::account::Charge;
 use crate::node::sharing::budgets::ClientMemory;
@@ -32,41 +30,20 @@ use crate::node::{ElectionObserver, Node};
 use crate::runtime::{Either, Runtime, select};
 use crate::types::Error;
 
-const LEADER: &str = "/v3electionpb.Election/Leader";
-pub const PATHS: [&str; 2] = [LEADER, "/v3electionpb.Election/Observe"];
 /// The number of the field `kv`.
 const KV: u32 = 2;
-/// The name of an election is in its request, its key range and its watcher.
-const NAME_COPIES: usize = 4;
 
-pub async fn call<R: Runtime>(
-    node: &Node<R>,
-    request: Request<RequestBody>,
-) -> Result<Response<Body>, Status> {
-    let (parts, body) = request.into_parts();
-    let (metadata, client, connection) =
-        (MetadataMap::from_headers(parts.headers), body.memory().clone(), body.connection());
-    let anonymous = RequestContext { connection, ..RequestContext::default() };
-    let pb::LeaderRequest { name } = UnaryBody::new(body, &anonymous).read(node).await?;
-    node.note_key(&name);
-    // An observer may keep it for any time, so it must not keep the request's budget.
-    let _name_charge = client.reserve(NAME_COPIES * name.len()).map_err(status)?;
-    let name = { name }.to_vec();
-    let context =
-        embedded_client_context(node, &metadata).await.map(|it| RequestContext { connection, ..it });
-    if parts.uri.path() == LEADER {
-        return leader(node, &name, context?).await;
-    }
-    let context = match context {
+pub async fn observe<R: Runtime>(call: Call<'_, R>) -> Result<Response<Body>, Status> {
+    let (pb::LeaderRequest { name }, context) = match call.open_embedded().await {
         // An invalid token ends the stream without an error, as in etcd.
         Err(refused) if refused.message() == Error::InvalidAuthToken.text() => {
             return Ok(grpc_response(StreamBody::new(stream::iter([Ok(ok_trailers())]))));
         }
         given => given?,
     };
+    let Call { node, metadata, memory: client, charge: _name_charge, .. } = call;
     let deadline = StreamDeadline::new(node, context.deadline, requires_leader(&metadata));
-    let observer =
-        Observer { leaders: node.observe_election(name.into(), context), client, context, _name_charge };
+    let observer = Observer { leaders: node.observe_election(name, context), client, context, _name_charge };
     let frames = stream::unfold(Some((node.clone(), observer, deadline)), |state| async move {
         let (node, mut observer, mut deadline) = state?;
         let end = match select(observer.next(&node), deadline.expired(&node)).await {
@@ -90,12 +67,10 @@ fn head(header: &Header) -> Vec<u8> {
     pb::LeaderResponse { header: Some(response_header(header)), kv: None }.encode_to_vec()
 }
 
-async fn leader<R: Runtime>(
-    node: &Node<R>,
-    name: &[u8],
-    context: RequestContext,
-) -> Result<Response<Body>, Status> {
-    let found = node.find_leader(name, context).await.map_err(embedded_client_status)?;
+pub async fn leader<R: Runtime>(call: &Call<'_, R>) -> Result<Response<Body>, Status> {
+    let node = call.node;
+    let (pb::LeaderRequest { name }, context) = call.open_embedded().await?;
+    let found = node.find_leader(&name, context).await.map_err(embedded_client_status)?;
     let mut message = head(&found.header);
     let length = message.len() + record_len(&found.record, RecordFields::ALL);
     if length <= SMALL_BYTES {

@@ -1,4 +1,4 @@
-//! etcdserverpb.Maintenance, except for Snapshot.
+//! etcdserverpb.Maintenance.
 
 use etched_proto::etcdserverpb as pb;
 use http::Response;
@@ -8,6 +8,7 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::call::Call;
+use super::snapshot;
 use crate::api::convert::response_header;
 use crate::api::grpc::status::{status, unknown_method};
 use crate::runtime::Runtime;
@@ -20,6 +21,7 @@ pub async fn serve<R: Runtime>(call: &Call<'_, R>) -> Result<Response<Body>, Sta
         "/etcdserverpb.Maintenance/Status" => member_status(call).await,
         "/etcdserverpb.Maintenance/Alarm" => alarm(call).await,
         "/etcdserverpb.Maintenance/Downgrade" => downgrade(call).await,
+        "/etcdserverpb.Maintenance/Snapshot" => snapshot::serve(call).await,
         "/etcdserverpb.Maintenance/HashKV" => {
             let (pb::HashKvRequest { revision }, context) = call.open().await?;
             let (hash, header) = node.hash_kv(revision, context).await.map_err(status)?;

@@ -113,6 +113,7 @@ fn key(method: &str, message: &Bytes) -> Option<Bytes> {
         "Lock" => read(message, |it: lock::LockRequest| it.name),
         "Unlock" => read(message, |it: lock::UnlockRequest| it.key),
         "Campaign" => read(message, |it: election::CampaignRequest| it.name),
+        "Leader" | "Observe" => read(message, |it: election::LeaderRequest| it.name),
         "Proclaim" => read(message, |it: election::ProclaimRequest| it.leader.unwrap_or_default().key),
         "Resign" => read(message, |it: election::ResignRequest| it.leader.unwrap_or_default().key),
         _ => None,

@@ -4,38 +4,26 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use etched_proto::etcdserverpb as pb;
-use http::{Request, Response};
+use http::Response;
 use prost::Message;
 use tonic::Status;
 use tonic::body::Body;
-use tonic::metadata::MetadataMap;
 
+use super::call::Call;
 use crate::api::convert::response_encoder::{Encoded, Segment};
 use crate::api::grpc::chunked_body::{MessageSource, SourceStep, streaming_response};
 use crate::api::grpc::framing::PREFIX_BYTES;
-use crate::api::grpc::metadata::context;
 use crate::api::grpc::status::status;
-use crate::api::grpc::unary_body::UnaryBody;
-use crate::api::http::request_body::RequestBody;
 use crate::node::api::RequestContext;
 use crate::node::{BackgroundHash, Node, SnapshotStream, StreamStep};
 use crate::runtime::{Runtime, SideJob};
 use crate::types::limits::STORAGE_VERSION;
 use crate::types::{Error, KeyValue};
 
-/// The path of the method.
-pub const PATH: &str = "/etcdserverpb.Maintenance/Snapshot";
-
-/// Serves one request of the method.
-pub async fn call<R: Runtime>(
-    node: &Node<R>,
-    request: Request<RequestBody>,
-) -> Result<Response<Body>, Status> {
+pub async fn serve<R: Runtime>(call: &Call<'_, R>) -> Result<Response<Body>, Status> {
+    let node = call.node;
     node.note_action("sending a snapshot to a client");
-    let (parts, body) = request.into_parts();
-    let metadata = MetadataMap::from_headers(parts.headers);
-    let context = RequestContext { connection: body.connection(), ..context(node, &metadata).await? };
-    let pb::SnapshotRequest {} = UnaryBody::new(body, &context).read(node).await?;
+    let (pb::SnapshotRequest {}, context) = call.open().await?;
     let snapshot = node.snapshot(context).await.map_err(refusal)?;
     let bytes = snapshot.remaining_bytes();
     let unhashed_bytes = BackgroundHash::<R>::HELD_BYTES.min(usize::try_from(bytes).unwrap_or(usize::MAX));

@@ -28,21 +28,16 @@ pub async fn call<R: Runtime>(
 ) -> Result<Response<Body>, Status> {
     let (parts, body) = request.into_parts();
     let metadata = MetadataMap::from_headers(parts.headers);
-    let method = match parts.uri.path() {
-        keep_alives::PATH => return keep_alives::call(node, &metadata, body),
-        "/etcdserverpb.Lease/LeaseGrant" => Method::Grant,
-        "/etcdserverpb.Lease/LeaseRevoke" => Method::Revoke,
-        "/etcdserverpb.Lease/LeaseTimeToLive" => Method::TimeToLive,
-        "/etcdserverpb.Lease/LeaseLeases" => Method::Leases,
-        other => return Err(unknown_method(other)),
-    };
+    if parts.uri.path() == keep_alives::PATH {
+        return keep_alives::call(node, &metadata, body);
+    }
     let context = RequestContext { connection: body.connection(), ..context(node, &metadata).await? };
     let body = UnaryBody::new(body, &context);
-    match method {
-        Method::Grant => grant(node, body.read(node).await?, context).await,
-        Method::Revoke => revoke(node, body.read(node).await?, context).await,
-        Method::TimeToLive => time_to_live(node, body.read(node).await?, context).await,
-        Method::Leases => {
+    match parts.uri.path() {
+        "/etcdserverpb.Lease/LeaseGrant" => grant(node, body.read(node).await?, context).await,
+        "/etcdserverpb.Lease/LeaseRevoke" => revoke(node, body.read(node).await?, context).await,
+        "/etcdserverpb.Lease/LeaseTimeToLive" => time_to_live(node, body.read(node).await?, context).await,
+        "/etcdserverpb.Lease/LeaseLeases" => {
             let pb::LeaseLeasesRequest {} = body.read(node).await?;
             let encode = |ids: Vec<LeaseId>, header| {
                 let leases = ids.into_iter().map(|id| pb::LeaseStatus { id }).collect();
@@ -50,15 +45,8 @@ pub async fn call<R: Runtime>(
             };
             list_response(node, context, node.granted_leases(context, encode).await.map_err(status)?)
         }
+        other => Err(unknown_method(other)),
     }
-}
-
-/// The unary methods.
-enum Method {
-    Grant,
-    Revoke,
-    TimeToLive,
-    Leases,
 }
 
 async fn grant<R: Runtime>(
