@@ -2,7 +2,6 @@
 
 mod file;
 mod json;
-mod outputs;
 mod panic;
 mod queues;
 mod source_path;

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use tracing::{Level, Metadata};
 use tracing_subscriber::fmt::MakeWriter;
 
-use super::outputs;
+use super::file::LogFile;
 use crate::config::log::{LogOutput, LogSettings};
 use crate::runtime::{LineQueue, Notice, ProgramHost, Runtime, Urgency};
 
@@ -23,9 +23,15 @@ impl<Q: LineQueue> Queues<Q> {
         let stderr = host.stderr(notice)?;
         let start = |output: &LogOutput| match output {
             LogOutput::Stderr => Ok(stderr.clone()),
-            LogOutput::Stdout | LogOutput::File(_) => {
-                let (own, output, rotation) = (host.clone(), output.clone(), settings.rotation);
-                host.start_queue(move || outputs::open(&own, &output, rotation), notice)
+            LogOutput::Stdout => host.start_queue(|| Ok(io::stdout()), notice),
+            LogOutput::File(path) => {
+                let (own, path, rotation) = (host.clone(), path.clone(), settings.rotation);
+                let open = move || {
+                    LogFile::open(&own, &path, rotation).map_err(|error| {
+                        format!("--log-outputs: cannot write {}: {error}; give another path", path.display())
+                    })
+                };
+                host.start_queue(open, notice)
             }
         };
         settings.outputs.iter().map(start).collect::<Result<_, _>>().map(Queues)
