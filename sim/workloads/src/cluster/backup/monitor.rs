@@ -210,7 +210,10 @@ impl Monitor {
         let least_ms = if age_ms > interval_ms + 1 { age_ms - 1 } else { 0 };
         let most_ms =
             if self.now_ms > steady_ms + interval_ms { 2 * interval_ms + UPLOAD_MS } else { i64::MAX };
-        let follower = self.cluster.members.iter().copied().find(|node| *node != reign.node);
+        // An excluded member hears no leader, so its lag rightly grows.
+        let follows =
+            |node: &NodeId| *node != reign.node && !self.run.checks().divergence().is_excluded(node.0);
+        let follower = self.cluster.members.iter().copied().find(follows);
         let told = (least_ms - UPLOAD_MS).max(0)..=most_ms.saturating_add(REPORT_MS);
         let told =
             if self.now_ms > steady_ms + interval_ms + REPORT_MS { told } else { *told.start()..=i64::MAX };
