@@ -85,6 +85,11 @@ impl Divergence {
             .is_some_and(|(data, phase)| data.affects_outcomes && *phase != Phase::Overwritten)
     }
 
+    /// Whether that holds for any member.
+    pub fn has_any_wrong_outcomes(&self) -> bool {
+        self.wrong.keys().any(|node| self.has_wrong_outcomes(*node))
+    }
+
     /// Whether a member with wrong outcomes may answer for the others as their leader. The model does not follow it.
     pub fn may_mislead(&self) -> bool {
         self.wrong.keys().any(|node| self.has_wrong_outcomes(*node) && self.is_unnoticed(*node))

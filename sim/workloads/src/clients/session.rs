@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use etched::mutants::marks;
 use etched::runtime::timeout;
 use etched::transport::tls::SecureNet;
 use etched_proto::etcdserverpb as pb;
@@ -26,6 +27,12 @@ use crate::history_file::Entry;
 use crate::run_context::{ExpectedResponse, RunContext};
 use crate::timeline::ClientCall;
 
+/// The probes at which a member passes on the leader's answer to a request.
+const RELAYS: [&str; 3] = [
+    "the leader serves a read for a member that has fallen behind",
+    "the leader serves a read for a member with a full disk",
+    "the leader answers a write for a member that has fallen behind",
+];
 /// Deadline of a call.
 pub const CALL_TIMEOUT: Duration = Duration::from_millis(3000);
 /// Time for which a client waits beyond the member's own limit. The checks demand an end before.
@@ -206,7 +213,7 @@ impl Session {
         let limit = is_patient.then(|| Duration::from_nanos(self.run.timing.request_ns())).or(deadline);
         let patience = limit.filter(|_| is_patient).map_or(self.stretch(options.timeout), |it| it + GRACE);
         let expected = self.expect_end(name_of(&request), limit);
-        let (sent, process) = (self.run.moment(self.member()), self.process());
+        let (sent, process, relays) = (self.run.moment(self.member()), self.process(), self.suspect_relays());
         let response = send(channel, request.clone(), is_streamed, &metadata);
         let result = timeout::<SimRuntime, _>(patience, response).await;
         self.run.check(|checks| match &result {
@@ -222,6 +229,7 @@ impl Session {
             exchange.record(result);
         }
         let outcome = match result {
+            _ if self.suspect_relays() > relays => Outcome::Unknown,
             Some(Ok(response)) => Outcome::Response(response),
             Some(Err(status)) => outcome_of(&status),
             None => Outcome::Unknown,
@@ -240,6 +248,16 @@ impl Session {
             exchange.judge(response, revision);
         }
         Some(outcome)
+    }
+
+    /// The number of answers that members have passed on, or 0 while no fault has given a member wrong data. That fault
+    /// drops the member's responses, which no model predicts, but not those that it gives as the leader through others.
+    fn suspect_relays(&self) -> u64 {
+        if !self.run.checks().divergence().has_any_wrong_outcomes() {
+            return 0;
+        }
+        let hits = marks::hits();
+        RELAYS.iter().filter_map(|mark| hits.get(mark)).sum()
     }
 
     fn report_return(&self, op: OpId, request: &Request, outcome: &Outcome) {
