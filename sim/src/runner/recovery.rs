@@ -27,7 +27,13 @@ pub async fn recover(
 ) -> Result<Vec<EndState>, Violation> {
     let (healed_ns, limit_ms) = (run.world.now_ns(), recovery_limit_ms(run, scenario));
     let deadline_ns = healed_ns + limit_ms * 1_000_000;
-    let probes = start_prober(run, cluster, probe_bytes(plan), progress_limit(scenario, limit_ms));
+    let probes = start_prober(
+        run,
+        cluster,
+        clients.administrator,
+        probe_bytes(plan),
+        progress_limit(scenario, limit_ms),
+    );
     loop {
         if run.is_broken() {
             return Ok(Vec::new());
@@ -128,6 +134,7 @@ fn progress_limit(scenario: &Scenario, limit_ms: u64) -> Duration {
 fn start_prober(
     run: &RunContext,
     cluster: &Cluster,
+    administrator: Option<NodeId>,
     value_bytes: usize,
     progress_limit: Duration,
 ) -> Arc<AtomicU32> {
@@ -135,8 +142,10 @@ fn start_prober(
     let steps: Arc<AtomicU32> = Arc::default();
     let (run, cluster, done) = (run.clone(), cluster.clone(), steps.clone());
     run.world.clone().start(node, async move {
-        // The auth admin disables authentication at its end.
-        while run.checks().permissions().is_enabled() {
+        // The prober has no user. Faults may have kept the administrator from enabling authentication so far.
+        while administrator.is_some_and(|it| run.world.is_alive(it))
+            || run.checks().permissions().is_enabled()
+        {
             SimRuntime::sleep(Duration::from_millis(50)).await;
         }
         probe_kv(&run, node, value_bytes).await;

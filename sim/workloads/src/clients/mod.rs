@@ -42,6 +42,8 @@ pub struct Clients {
     pub readers: Vec<NodeId>,
     /// A client that never ends by itself.
     pub frozen: Option<NodeId>,
+    /// The writer that may enable authentication, and disables it at its end.
+    pub administrator: Option<NodeId>,
 }
 
 /// Starts all clients, each on a machine of its own.
@@ -156,6 +158,7 @@ fn start_users(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario, ha
         start.client(|run, node, number| auth_user::run_rival(run, node, number, users.clone()));
     }
     start.client(|run, node, number| auth_user::run_admin(run, node, number, enables, users));
+    start.clients.administrator = start.clients.writers.last().copied();
     if enables {
         start.client(token_tester::run);
         if let Some(keys) = auth_user::choose_tokens(start.run, cluster, scenario) {
