@@ -163,11 +163,26 @@ pub async fn deposed_leader(it: &mut Examiner) -> Checked {
     set_distance(it, node, 300);
     it.use_member(follower);
     write_values(it, 0..2).await?;
-    let operations = it.random.below(150);
-    site.start_disturbed(|disk| disk.cut_after(operations)).await?;
+    if it.random.coin() {
+        let operations = it.random.below(150);
+        site.start_disturbed(|disk| disk.cut_after(operations)).await?;
+    } else {
+        cut_power_after_rebuild(it, node).await;
+    }
     expect_recovery(it, &[site]).await?;
     set_distance(it, node, 0);
     Ok(())
+}
+
+/// The member has not heard from a distant leader by then, so its next start finds a term without a known leader.
+async fn cut_power_after_rebuild(it: &mut Examiner, node: NodeId) {
+    let before = it.run.checks().ledger().last_installed;
+    it.run.world.boot(node);
+    while it.run.checks().ledger().last_installed == before {
+        pause(5).await;
+    }
+    pause(100).await;
+    it.run.world.power_cut(node);
 }
 
 /// Each member needs a value from another one to replay its log.
