@@ -385,13 +385,14 @@ async fn simulate(
     let causes_outages = scenario.drill.is_none() && !scenario.stops_members;
     let monitor = backup::monitor(run.clone(), cluster.clone(), causes_outages);
     let _backup = SimRuntime::spawn("backup monitor", monitor);
-    if scenario.sync_from_ms > 0 {
-        world.sleep(Duration::from_millis(scenario.sync_from_ms)).await;
-        cluster.members.iter().for_each(|node| world.disk(*node).set_usual(usual_disk(scenario)));
-    }
+    let mut slow_from_ns =
+        (scenario.sync_from_ms > 0).then(|| world.now_ns() + scenario.sync_from_ms * 1_000_000);
     let mut inspections = Inspections::default();
     while !run.is_over() {
         world.sleep(poll).await;
+        if slow_from_ns.take_if(|from_ns| world.now_ns() >= *from_ns).is_some() {
+            cluster.members.iter().for_each(|node| world.disk(*node).set_usual(usual_disk(scenario)));
+        }
         run.check(|checks| checks.on_time(world.now_ns()));
         resources::check_running(run, cluster);
         check_leader_reports(run, cluster);
