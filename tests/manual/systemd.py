@@ -100,6 +100,10 @@ class Systemd:
                     self.services[name].start(wait=False)
                 case ["start" | "stop" | "restart" as verb, name]:
                     getattr(self.services[name], verb)()
+                case ["enable", "--now", name]:
+                    self.services[name].start()
+                case ["disable", "--now", name]:
+                    self.services[name].stop()
                 case _:
                     return "the stand-in does not know this command"
         except Exception as error:
