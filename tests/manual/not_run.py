@@ -16,6 +16,9 @@ NOT_RUN = {
         "install /usr/local/bin/etcd.orig": "needs etcd",
         "mv /var/lib/etched /var/lib/etched.old\netcdutl": "needs etcdutl",
     },
+    "upgrade": {
+        "dpkg --install": "needs root and a package",
+    },
 }
 
 

@@ -21,6 +21,8 @@ def restore_cluster(lab: Lab, page: Page, restore: Block, placeholders: dict[str
         machine.run(restore, True, **placeholders)
     for machine in lab.three:
         machine.run(start)
+        assert machine.service.owns(machine.path("/var/lib/etched-new"))
+        assert machine.path("/var/lib/etched.~1~/member").is_dir()
     cluster.assert_healthy(health, lab.three)
     cluster.assert_serves(lab.three)
     assert lab.a.client.header("cluster_id") != old_id

@@ -30,6 +30,7 @@ def check_quorum_loss(lab: Lab, page: Page) -> None:
     assert str(lab.a.path("/old/c")) in lab.a.run(compare).out
     lab.a.run(create)
     lab.a.run(start)
+    assert lab.a.service.owns(lab.a.path("/var/lib/etched-new"))
     cluster.assert_serves([lab.a], "newest")
     assert lab.a.client.header("cluster_id") != old_id
     assert lab.a.client.header("revision") > 1_000_000_000

@@ -5,52 +5,69 @@ import shutil
 
 import cluster
 from lab import Lab
+from machine import Machine
 from pages import REPOSITORY, Block, Page
 from waiting import eventually
 
 
+def install(machine: Machine, page: Page) -> None:
+    _, from_tarball = page.under("Install a release", 2)
+    machine.write_build("etched", "new")
+    machine.run(from_tarball)
+
+
+def downgrade(lab: Lab, block: Block, **request: str) -> None:
+    """Runs the block, or makes its request if etcdctl is too old."""
+    if "downgrade" in lab.a.run("etcdctl --help").out:
+        lab.a.retry(block)
+    else:
+        block.needs = "etcdctl 3.6"
+        lab.a.client.call("maintenance/downgrade", **request)
+
+
+def cluster_version(machine: Machine) -> str:
+    return str(json.loads(machine.client.request("/version")[1])["etcdcluster"])
+
+
 def check_rolling_upgrade(lab: Lab, page: Page) -> None:
-    replace, health = page.under("Rolling upgrade", 2)
+    restart, health = page.under("Rolling upgrade", 2)
+    enable, cancel = page.under("Keep the way back open", 2)
     cluster.start(lab.three)
+    downgrade(lab, enable, action="ENABLE", version="3.6")
     for machine in lab.three:
-        machine.write_build("etched", "new")
-        machine.run(replace)
+        install(machine, page)
+        machine.run(restart)
         assert machine.running_build() == "new"
         cluster.assert_healthy(health, lab.three)
+    assert cluster_version(lab.a) == "3.6.0"
+    downgrade(lab, cancel, action="CANCEL")
+    eventually("the downgrade has ended", lambda: cluster_version(lab.a) == "3.7.0")
     cluster.assert_serves(lab.three)
 
 
 def check_downgrade(lab: Lab, page: Page) -> None:
     enable, versions, cancel = page.under("Downgrade", 3)
     cluster.start(lab.three)
-    has_command = "downgrade" in lab.a.run("etcdctl --help").out
-
-    def run_or_call(block: Block, **request: str) -> None:
-        if has_command:
-            lab.a.retry(block)
-        else:
-            block.needs = "etcdctl 3.6"
-            lab.a.client.call("maintenance/downgrade", **request)
 
     def storage_versions() -> list[str]:
         return [json.loads(line)["storage"] for line in lab.d.run(versions).out.splitlines() if line]
 
-    run_or_call(enable, action="ENABLE", version="3.6")
+    downgrade(lab, enable, action="ENABLE", version="3.6")
     eventually("the storage version is 3.6", lambda: storage_versions() == ["3.6.0"] * 3)
-    run_or_call(cancel, action="CANCEL")
+    downgrade(lab, cancel, action="CANCEL")
     eventually("the storage version is 3.7", lambda: storage_versions() == ["3.7.0"] * 3)
     cluster.assert_serves(lab.three)
 
 
 def check_upgrade_from_format_1(lab: Lab, page: Page) -> None:
     """On the directory that 0.1.0 wrote as a single member."""
-    copy, replace, health = page.under("Upgrade from format 1", 3)
+    copy, start, health = page.under("Upgrade from format 1", 3)
     shutil.unpack_archive(REPOSITORY / "tests/released/data/2f8634b/log-only.tar.xz", lab.a.home)
     lab.a.run("cp -a m0 /var/lib/etched")
     lab.a.configure("ETCD_NAME=m0")
-    lab.a.write_build("etched", "new")
     lab.a.run(copy)
-    lab.a.run(replace)
+    install(lab.a, page)
+    lab.a.run(start)
     # The recording has authentication enabled, and `--cluster` of etcdctl 3.4 does not log in.
     lab.a.retry("etcdctl --user root:secret auth disable")
     cluster.assert_healthy(health, [lab.a])
