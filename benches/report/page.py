@@ -14,7 +14,6 @@ README = ROOT / "README.md"
 # The rows of the README's table, each with its section and figure.
 HEADLINES = {
     "Puts per second, three members, 1,000 clients": ("speed", "Puts, 1,000 clients, three members; requests/s"),
-    "p99 at 1,000 Kubernetes-like requests per second, one member, ms": ("kubernetes", "1,000 requests per second; p99, ms"),
     "One page of a range of a million keys, ms": ("million-keys", "A page, ms"),
     "Restart with 4 GB, s": ("large-store", "Restart after `kill -9`, s"),
     "Longest wait after the leader is killed, ms": ("failover", "SIGKILL; longest wait, ms"),
