@@ -99,7 +99,7 @@ const NEW_DIRECTORY: &[Flag] = &[
     value("initial-cluster", "NAME=URL,...", "All members of the new cluster"),
     value("initial-cluster-token", "TOKEN", "Token of the new cluster"),
     value("bump-revision", "N", "Raise the revision by at least N; 0 keeps it and the history"),
-    switch("mark-compacted", "Compact up to the raised revision, which every raise does"),
+    switch("mark-compacted", "Has no effect, because a raised revision is always compacted"),
 ];
 
 const BACKUP_KEY: &[Flag] =

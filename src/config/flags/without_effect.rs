@@ -50,7 +50,7 @@ pub const IGNORED: &[(&str, &[Flag])] = &[
     ("v2 keys are not mapped to v3 keys; --enable-v2 serves them separately", &[
         other("experimental-enable-v2v3", Text),
     ]),
-    ("the v2 proxy is not supported", &[
+    ("the v2 proxy is not supported, so --proxy must be off", &[
         other("proxy", OneOf(&["off"])),
         other("proxy-dial-timeout", COUNT),
         other("proxy-failure-wait", COUNT),
