@@ -59,9 +59,9 @@ impl<R: Runtime> Handler for MonitoringPort<R> {
         if let Err((status, text)) = web_pages::admit(&self.options, self.is_encrypted, &request) {
             return respond(status, PLAIN_TEXT, text);
         }
-        let (path, query) = (request.uri().path(), request.uri().query().unwrap_or(""));
-        if let Some(Page { is_ok, content_type, body }) =
-            self.early.borrow().as_ref().and_then(|it| it(path, query))
+        let (path, early) = (request.uri().path(), self.early.borrow().clone());
+        if let Some((pages, target)) = early.zip(request.uri().path_and_query())
+            && let Some(Page { is_ok, content_type, body }) = pages(target.to_string()).await
         {
             let status = if is_ok { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
             return respond(status, content_type, body);

@@ -4,7 +4,7 @@ use super::{Error, Host};
 use crate::api::SpanSettings;
 use crate::config::discovery::Discovery;
 use crate::config::options::{self, Options};
-use crate::config::takeover::{self, TakeoverMode};
+use crate::config::takeover::{self, EtcdSettings, TakeoverMode};
 use crate::config::v2::V2Options;
 use crate::config::values::{FlagValues, Problems};
 use crate::config::{arguments, config_file, member_list, spans, tls};
@@ -24,6 +24,7 @@ pub struct Config<H = OsHost> {
     pub(super) intended: Vec<InitialMember>,
     pub(super) spans: Option<SpanSettings>,
     pub(super) takeover: TakeoverMode,
+    pub(super) etcd: EtcdSettings,
     pub(crate) v2: V2Options,
 }
 
@@ -53,6 +54,7 @@ impl<H: Host> Config<H> {
             intended: member_list::intended(values),
             spans,
             takeover: takeover::mode(values),
+            etcd: EtcdSettings::of(values),
             v2: V2Options::of(values),
         })
     }

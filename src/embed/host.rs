@@ -6,8 +6,9 @@ use std::path::Path;
 
 use futures_util::future::BoxFuture;
 
+use super::client_ports::ClientPorts;
 use crate::config::options::Options;
-use crate::config::takeover::TakeoverMode;
+use crate::config::takeover::{EtcdSettings, TakeoverMode};
 use crate::config::v2::V2Options;
 use crate::node::directory::DataDirectory;
 use crate::node::{Imported, InitialMember};
@@ -61,14 +62,16 @@ pub struct Takeover<'a, R: Runtime> {
     pub(super) intended: &'a [InitialMember],
     pub(super) mode: TakeoverMode,
     pub(super) v2: V2Options,
-    /// The ports for clients.
-    pub(super) listeners: &'a mut [SecureListener<R>],
-    /// For all of them together.
-    pub(super) max_connections: usize,
+    /// The settings for etcd, which runs until the switch.
+    pub(super) etcd: &'a EtcdSettings,
+    pub(super) ports: &'a mut ClientPorts<R>,
     /// What the ports for metrics serve meanwhile.
     pub(super) pages: &'a watch::Sender<Option<Pages>>,
-    /// Called when clients are passed on to etcd.
-    pub(super) on_forwarding: &'a (dyn Fn() + Sync),
+    /// Called once etcd runs and the first rehearsal has ended.
+    pub(super) on_hosting: &'a (dyn Fn() + Sync),
+    pub(super) must_stop: watch::Receiver<bool>,
+    /// Set while the member's stop has to wait for etcd's.
+    pub(super) runs_etcd: &'a watch::Sender<bool>,
 }
 
 /// The threads that serve a member's client connections.

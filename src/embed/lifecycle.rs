@@ -10,7 +10,7 @@ use crate::node::directory::plan::Answers;
 use crate::node::jwt::Jwt;
 use crate::node::{EndReason, Node, NodeConfig, forced, listen_for_peers, peer_net};
 use crate::runtime::channel::watch;
-use crate::runtime::{Either, Listener, Runtime, select};
+use crate::runtime::{Either, Runtime, select};
 use crate::transport::tls::report_expiry;
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -24,8 +24,8 @@ pub const GIT_SHA: &str = match option_env!("ETCHED_GIT_SHA") {
 #[derive(Clone, Debug)]
 pub(super) enum Phase {
     Opening,
-    /// It waits for the takeover from etcd, and passes clients at these addresses on.
-    Forwarding(Vec<String>),
+    /// It waits for the takeover from etcd, and runs etcd for the clients at these addresses.
+    Hosting(Vec<String>),
     /// It takes part in consensus, and waits for its cluster.
     Joining,
     /// It waits for initial members of a new cluster that have not started yet.
@@ -45,12 +45,15 @@ pub(super) struct Control<R: Runtime> {
     must_stop: watch::Sender<bool>,
     /// Set while a takeover from etcd may have files that it removes when it is stopped.
     pub is_taking_over: watch::Sender<bool>,
+    /// Set while that takeover runs etcd.
+    runs_etcd: watch::Sender<bool>,
 }
 
 impl<R: Runtime> Control<R> {
     pub fn new() -> Self {
         let (phase, node) = (watch::channel(Phase::Opening).0, watch::channel(None).0);
-        Control { phase, node, must_stop: watch::channel(false).0, is_taking_over: watch::channel(false).0 }
+        let [must_stop, is_taking_over, runs_etcd] = [false; 3].map(|value| watch::channel(value).0);
+        Control { phase, node, must_stop, is_taking_over, runs_etcd }
     }
 
     pub fn request_stop(&self) {
@@ -67,10 +70,7 @@ impl<R: Runtime> Control<R> {
     }
 
     pub fn enter(&self, next: Phase) {
-        self.phase.send_if_modified(|phase| {
-            *phase = next;
-            true
-        });
+        self.phase.send_replace(next);
     }
 }
 
@@ -108,7 +108,11 @@ pub(super) async fn run<H: Host>(
         control.set_taking_over(false);
         open(&mut config, &mut directory, imported).await
     };
-    let opened = select(opening, control.stop_requested()).await;
+    let may_stop = async {
+        control.stop_requested().await;
+        let _ = control.runs_etcd.subscribe().wait_for(|runs| !*runs).await;
+    };
+    let opened = select(opening, may_stop).await;
     control.set_taking_over(false);
     let Either::First(opened) = opened else {
         // As after a crash: the member may have told others of its files already.
@@ -142,28 +146,28 @@ pub(super) async fn run<H: Host>(
 
 /// Takes the data directory over if it is etcd's.
 async fn take_over<H: Host>(
-    Config { options, host, intended, takeover: mode, v2, .. }: &Config<H>,
+    Config { options, host, intended, takeover: mode, etcd, v2, .. }: &Config<H>,
     directory: &mut H::Directory,
     listeners: &mut Listeners<H>,
     control: &Control<H::Runtime>,
 ) -> Result<Option<Imported<H::Runtime>>, String> {
-    let addresses: Vec<String> = listeners.waiting.iter().map(Listener::local_address).collect();
-    let on_forwarding = || {
+    let addresses = listeners.waiting.addresses();
+    let on_hosting = || {
         if matches!(*control.phase.borrow(), Phase::Opening) {
-            control.enter(Phase::Forwarding(addresses.clone()));
+            control.enter(Phase::Hosting(addresses.clone()));
         }
     };
-    let Listeners { waiting, limits, early_pages: pages, .. } = listeners;
-    let (max_connections, mode, on_forwarding) = (limits.max_connections, *mode, &on_forwarding);
     let start = Takeover {
         options,
         intended,
-        mode,
+        mode: *mode,
         v2: *v2,
-        listeners: waiting,
-        max_connections,
-        pages,
-        on_forwarding,
+        etcd,
+        ports: &mut listeners.waiting,
+        pages: &listeners.early_pages,
+        on_hosting: &on_hosting,
+        must_stop: control.must_stop.subscribe(),
+        runs_etcd: &control.runs_etcd,
     };
     host.take_over(directory, start).await
 }

@@ -1,5 +1,6 @@
 //! A member's ports for clients and for metrics, and their servers.
 
+use super::client_ports::{ClientPorts, all_addresses, listen};
 use super::host::{Host, Workers};
 use crate::api::{Offer, ServerOptions, SpanSettings, Spans, serve, serve_monitoring};
 use crate::config::options::Options;
@@ -20,13 +21,13 @@ const MAX_MONITORING_CONNECTIONS: usize = 32;
 
 /// The bound ports of a member.
 pub(super) struct Listeners<H: Host> {
-    /// Ports for clients that are not served yet. Their connections wait.
-    pub waiting: Vec<SecureListener<H::Runtime>>,
+    /// Ports for clients that are not served yet.
+    pub waiting: ClientPorts<H::Runtime>,
     /// What each of them serves.
     offers: Vec<Offer>,
     /// The network of all ports.
     pub net: SecureNet<H::Runtime>,
-    pub limits: ServerOptions,
+    limits: ServerOptions,
     /// What the ports for metrics serve before the member is open.
     pub early_pages: watch::Sender<Option<Pages>>,
     spans: Option<Spans>,
@@ -44,14 +45,13 @@ impl<H: Host> Listeners<H> {
     ) -> Result<Self, String> {
         let (client, http, metrics) =
             (&options.listen_client, &options.listen_client_http, &options.listen_metrics);
-        let (all, node_config, years) =
-            ([&client[..], http, metrics].concat(), &options.node, options.self_signed_years);
+        let (all, node_config, years) = (all_addresses(options), &options.node, options.self_signed_years);
         tls::create_certificate(host, &options.client_tls, &all, years)?;
         tls::create_certificate(host, &node_config.peer_tls, &node_config.listen_peer, years)?;
         let net = SecureNet::revocable(host.net(), options.client_tls.clone())
             .map_err(|error| error.to_string())?;
-        let mut waiting = listen(&net, client, &all, "clients", "listen-client-urls").await?;
-        waiting.extend(listen(&net, http, &all, "clients", "listen-client-http-urls").await?);
+        let mut waiting = ClientPorts::new(net.clone());
+        waiting.bind(options).await?;
         let offers = [vec![Offer::Everything; client.len()], vec![http_offer(options); http.len()]].concat();
         let metrics = listen(&net, metrics, &all, "metrics", "listen-metrics-urls").await?;
         // Before the member's tasks start, so that all of them receive wake-ups in batches.
@@ -82,7 +82,7 @@ impl<H: Host> Listeners<H> {
     pub fn serve_clients(&mut self, node: &Node<H::Runtime>) -> Result<Vec<String>, String> {
         let mut addresses = Vec::new();
         tracing::info!("published local member to cluster through raft");
-        for (listener, &offer) in self.waiting.drain(..).zip(&self.offers) {
+        for (listener, &offer) in self.waiting.bound.drain(..).zip(&self.offers) {
             let (address, is_encrypted) = (listener.local_address(), listener.is_encrypted());
             let servers = self.workers.serve(listener, |share| {
                 serve(node.clone(), share, ServerOptions { offer, ..self.limits.clone() }, self.spans.clone())
@@ -137,25 +137,4 @@ fn http_offer(options: &Options) -> Offer {
     } else {
         Offer::Http
     }
-}
-
-/// Listens for `purpose` on `addresses`, which are the URLs of `flag` and a part of `all`.
-async fn listen<R: Runtime>(
-    net: &SecureNet<R>,
-    addresses: &[String],
-    all: &[String],
-    purpose: &str,
-    flag: &str,
-) -> Result<Vec<SecureListener<R>>, String> {
-    let mut listeners = Vec::new();
-    for address in addresses {
-        let listener = net.listen_among(address, all).await.map_err(|error| {
-            format!(
-                "cannot listen for {purpose} on {address}: {error}; stop the process that uses the address or \
-                 change --{flag}"
-            )
-        })?;
-        listeners.push(listener);
-    }
-    Ok(listeners)
 }

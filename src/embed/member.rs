@@ -32,10 +32,10 @@ impl<R: Runtime> Member<R> {
 
     /// Waits until the member has joined its cluster and serves clients, which takes a quorum. Returns the addresses of
     /// `--listen-client-urls` as `ip:port`, with the real port in place of 0. During a takeover from etcd, a member that
-    /// forwards its clients is ready, too.
+    /// runs etcd is ready, too.
     pub async fn ready(&self) -> Result<Vec<String>, Error> {
         self.reached(|phase| match phase {
-            Phase::Forwarding(addresses) | Phase::Serving(addresses) => Some(Ok(addresses.clone())),
+            Phase::Hosting(addresses) | Phase::Serving(addresses) => Some(Ok(addresses.clone())),
             Phase::Ended(end) => Some(end.clone().and_then(|exit| Err(Error::Ended(exit)))),
             Phase::Opening | Phase::Joining | Phase::Founding | Phase::Stopping(_) => None,
         })
@@ -46,7 +46,7 @@ impl<R: Runtime> Member<R> {
     /// until other initial members run. False if it has ended before.
     pub(crate) async fn has_started(&self) -> bool {
         self.reached(|phase| match phase {
-            Phase::Forwarding(_) | Phase::Founding | Phase::Serving(_) => Some(true),
+            Phase::Hosting(_) | Phase::Founding | Phase::Serving(_) => Some(true),
             Phase::Ended(_) => Some(false),
             Phase::Opening | Phase::Joining | Phase::Stopping(_) => None,
         })
@@ -57,7 +57,7 @@ impl<R: Runtime> Member<R> {
     /// The data directory stays locked as long as the node is held.
     pub async fn node(&self) -> Option<Node<R>> {
         self.reached(|phase| match phase {
-            Phase::Opening | Phase::Forwarding(_) => None,
+            Phase::Opening | Phase::Hosting(_) => None,
             Phase::Joining | Phase::Founding | Phase::Serving(_) | Phase::Stopping(_) => {
                 Some(self.0.node.borrow().clone())
             }
@@ -89,9 +89,7 @@ impl<R: Runtime> Member<R> {
     pub async fn stopping(&self) -> Result<Exit, Error> {
         self.reached(|phase| match phase {
             Phase::Stopping(end) | Phase::Ended(end) => Some(end.clone()),
-            Phase::Opening | Phase::Forwarding(_) | Phase::Joining | Phase::Founding | Phase::Serving(_) => {
-                None
-            }
+            Phase::Opening | Phase::Hosting(_) | Phase::Joining | Phase::Founding | Phase::Serving(_) => None,
         })
         .await
     }

@@ -2,6 +2,7 @@
 //! theirs with the same [`Member`]; they differ in the [`Host`].
 
 mod advertised;
+mod client_ports;
 mod config;
 mod directories;
 mod end;

@@ -9,6 +9,7 @@ mod connection_threads;
 pub(crate) mod counting_allocator;
 mod disk;
 mod dns;
+mod etcd_program;
 mod file_system;
 mod gradual_removal;
 mod group;

@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::runtime::Net;
@@ -31,8 +32,8 @@ impl Page {
     }
 }
 
-/// Returns the page at a path with a query.
-pub type Pages = Arc<dyn Fn(&str, &str) -> Option<Page> + Send + Sync>;
+/// Returns the page at a path, which may have a query.
+pub type Pages = Arc<dyn Fn(String) -> BoxFuture<'static, Option<Page>> + Send + Sync>;
 
 /// Whether a connection that begins with `bytes` speaks HTTP. No frame begins like this.
 pub fn is_request(bytes: &[u8]) -> bool {
@@ -81,6 +82,7 @@ pub async fn serve(
 
 #[derive(Debug)]
 pub struct Response {
+    pub status: u16,
     pub cluster_id: Option<u64>,
     pub body: Vec<u8>,
 }
@@ -92,11 +94,20 @@ pub async fn get(net: &impl Net, url: &str, path: &str) -> io::Result<Response> 
 
 /// The same with a `body`, which etcd's peer API takes in a GET.
 pub async fn get_with(net: &impl Net, url: &str, path: &str, body: &str) -> io::Result<Response> {
+    get_on(net.dial(url).await?, url, path, body).await
+}
+
+/// The same on a `stream` that leads to `url`.
+pub async fn get_on(
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
+    url: &str,
+    path: &str,
+    body: &str,
+) -> io::Result<Response> {
     let host = Some(Url::of_address(url)).filter(|url| !url.is_unix).map_or("localhost", |url| url.place);
     if host.contains(|it: char| it.is_control()) {
         return Err(io::ErrorKind::InvalidInput.into());
     }
-    let mut stream = net.dial(url).await?;
     let length = if body.is_empty() { String::new() } else { format!("Content-Length: {}\r\n", body.len()) };
     stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: {host}\r\n{length}\r\n{body}").as_bytes()).await?;
     stream.flush().await?;
@@ -126,5 +137,6 @@ fn parse(received: &[u8], has_ended: bool) -> Option<Response> {
     };
     let body = &received[head..];
     let is_complete = number("Content-Length", 10).map_or(has_ended, |length| body.len() as u64 >= length);
-    is_complete.then(|| Response { cluster_id: number(CLUSTER_ID, 16), body: body.to_vec() })
+    let status = response.code?;
+    is_complete.then(|| Response { status, cluster_id: number(CLUSTER_ID, 16), body: body.to_vec() })
 }

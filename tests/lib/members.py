@@ -81,6 +81,16 @@ class Member(Gateway):
         self.process = self.site.spawn(self.name, *self.command, *self.flags, *own, *flags, **variables)
         return self
 
+    def replace_etcd(self, program: Path) -> "Member":
+        """Restarts this member of etcd as `program`, which runs that etcd until all members are replaced."""
+        self.stop()
+        folder, self.command = Path(self.command[0]).parent, [program]
+        return self.start("--take-over-etcd", PATH=str(folder)).ready()
+
+    def taken_over(self) -> "Member":
+        eventually(f"the takeover of {self.name}", lambda: b"\netched_" in fetch(self.metrics_url + "/metrics").read())
+        return self.ready()
+
     def ready(self, probe: str = "/health") -> "Member":
         eventually(f"member {self.name}", lambda: self.process.poll() is not None or fetch(self.metrics_url + probe))
         assert self.process.poll() is None, f"member {self.name} exited with {self.process.returncode}"

@@ -66,7 +66,7 @@ fn a_restore_into_the_data_directory_is_never_ignored() {
     let restores = [
         "cp -a released d0",
         // As rsync merges the folders.
-        "cp -a current d0; rm d0/member/snap",
+        "cp -a current d0",
     ];
     let expected = "has two stores";
     for before in restores {

@@ -14,9 +14,12 @@ fn assert_arranged(site: &Site, directory: &str) {
             "{name}"
         );
     }
-    for name in ["member/identity", "member/snap"] {
-        assert!(site.path(directory).join(name).is_file());
+    for name in ["member/identity", "member/.touch/README", "member/wal/owner.wal"] {
+        assert!(site.path(directory).join(name).is_file(), "{name}");
     }
+    assert!(
+        site.path(directory).join(".touch").is_dir() && !site.path(directory).join("member/snap").exists()
+    );
 }
 
 /// Adds the links that releases up to 0.1.4 leave at the top.

@@ -185,7 +185,7 @@ impl Site {
     /// Puts the files of `directory` where released builds keep them.
     pub fn make_released(&self, directory: &str) {
         self.sh(&format!(
-            "cd {directory}; find . -maxdepth 1 -type l -delete; rm -f member/snap member/log-id member/wal/owner.wal
+            "cd {directory}; find . -maxdepth 1 -type l -delete; rm -rf .touch member/.touch member/log-id member/wal/owner.wal
              mv member/* .; rmdir member"
         ));
     }

@@ -132,6 +132,19 @@ fn a_directory_that_cannot_be_taken_over_stays_etcds() {
 }
 
 #[test]
+fn files_that_cannot_be_set_aside_stay_etcds() {
+    let mut site = killed("3.7");
+    site.sh("mkdir d0/member/etcd");
+    site.refused(0, &[], "move it away");
+    // As a start leaves it that is killed while it tries the moves.
+    site.sh("cd d0; mkdir -p .touch member/.touch member/etcd/member/wal; cd member; mv snap etcd/member
+             mv $(ls wal/*.wal | head -1) etcd/member/wal");
+    site.start(0, &[]);
+    assert_answers(&site, true);
+    assert!(site.try_sh("tar -cf backup.tar -C d0/member snap").is_err(), "the archive would be empty");
+}
+
+#[test]
 fn fresh_restores_need_no_flag() {
     for version in ["3.7", "3.4"] {
         let (_ports, mut site) = restored_site(version);
@@ -184,31 +197,50 @@ fn serve(port: u16, response: String) -> impl Drop {
     Server(port, Some((running, thread)))
 }
 
-/// Members 1 and 2 are mocks of etcd with plain ports.
+/// Stands in for etcd 3.7. It records its process ID, its settings and its graceful stop.
+const MOCK_ETCD: &str = r#"#!/bin/sh
+[ "$1" = --version ] && exec echo 'etcd Version: 3.7.0'
+trap 'echo stopped > etcd.pid; exit' TERM
+env > etcd.env
+echo $$ > etcd.pid
+while :; do sleep 0.1; done
+"#;
+
+/// Members 1 and 2 are mocks of etcd's peer port.
 #[test]
-fn a_member_forwards_no_more_than_etcd_would_accept() {
+fn etcd_runs_as_long_as_the_member_that_has_started_it() {
     let (_ports, mut site) = restored_site("3.7");
-    let (api, tls) = (free_port(), format!("https://127.0.0.1:{}", free_port()));
-    let listed = |id: usize| {
-        let client_urls = if id == 1 { vec![format!("http://127.0.0.1:{api}")] } else { Vec::new() };
-        json!({ "id": id, "peerURLs": [site.peer_url(id)], "clientURLs": client_urls })
-    };
-    let members = format!(
-        "HTTP/1.0 200 OK\r\nX-Etcd-Cluster-Id: {:x}\r\n\r\n{}",
-        cluster_id(&site),
-        json!([0, 1, 2].map(listed))
-    );
-    let _etcd = [
-        serve(site.peer_ports[1], members.clone()),
-        serve(site.peer_ports[2], members),
-        serve(api, "etcd".to_owned()),
-    ];
+    let ids = [0, 1, 2].map(|member| etched::internals::member_id(&[site.peer_url(member)], "etcd-cluster"));
+    let listed = [0, 1, 2].map(|member| json!({ "id": ids[member], "peerURLs": [site.peer_url(member)] }));
+    let members =
+        format!("HTTP/1.0 200 OK\r\nX-Etcd-Cluster-Id: {:x}\r\n\r\n{}", cluster_id(&site), json!(listed));
+    let _etcd = [serve(site.peer_ports[1], members.clone()), serve(site.peer_ports[2], members)];
     site.refused(0, &[], "add --take-over-etcd");
-    let ports = format!("--listen-client-urls={},{tls}", site.client_url(0));
-    site.start(0, &["--take-over-etcd", "--auto-tls", &ports]);
-    assert_eq!(exchange(&site.client_url(0), "request"), "etcd");
-    assert_eq!([exchange(&tls, "request"), exchange(&tls, "\x16request")], ["", ""]);
-    assert!(exchange(&site.client_url(0), "GET /readyz HTTP/1.0\r\n\r\n").contains("does not vote"));
+    std::fs::write(site.path("mock"), MOCK_ETCD).expect("written");
+    site.sh("mkdir etcd-bin; install mock etcd-bin/etcd.orig");
+    let start = |site: &mut Site| {
+        site.sh("rm -f etcd.pid");
+        let script = "echo $$ > member.pid; export PATH=\"$PWD/etcd-bin:/bin:/usr/bin\"";
+        site.start_after(script, 0, &["--take-over-etcd"]);
+        eventually(|| site.try_sh("test -s etcd.pid"));
+    };
+    start(&mut site);
+    let settings = site.sh("cat etcd.env");
+    assert!(settings.contains(&format!("ETCD_LISTEN_CLIENT_URLS={}\n", site.client_url(0))), "{settings}");
+    assert!(
+        settings.contains("ETCD_LISTEN_PEER_URLS=")
+            && !settings.contains(&format!("LISTEN_PEER_URLS={}", site.peer_url(0)))
+    );
+    site.sh("kill $(cat member.pid)");
+    assert_eq!((site.exit(0).0, site.sh("cat etcd.pid").as_str()), (Some(0), "stopped\n"));
+    start(&mut site);
+    site.sh("kill -9 $(cat etcd.pid)");
+    let (code, message) = site.exit(0);
+    assert!(code == Some(1) && message.contains("etcd has ended"), "{message}");
+    start(&mut site);
+    site.kill(0);
+    eventually(|| site.try_sh("! ps -o state= -p $(cat etcd.pid) | grep -v Z"));
+    site.start(0, &["--abort-takeover"]);
     // etcd would report a 404 to its client as an expired lease.
     assert!(exchange(&site.peer_url(0), "POST /leases HTTP/1.0\r\n\r\n").contains(" 405 "));
     site.kill(0);

@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -107,6 +108,28 @@ func (m *member) awaitHealth() {
 		require(!m.hasExited(), "%s has exited", m.name)
 		return page(m.metrics+"/health") != ""
 	})
+}
+
+func (m *member) awaitReadiness() {
+	await(m.name+" is ready", func() bool {
+		require(!m.hasExited(), "%s has exited", m.name)
+		return page(m.metrics+"/health") != "" && (page(m.metrics+"/readyz/takeover") != "" || m.hasSwitched())
+	})
+}
+
+var stagePattern = regexp.MustCompile(`"stage":\{?"(\w+)"`)
+
+// stage is empty unless the member is in a takeover.
+func (m *member) stage() string {
+	if found := stagePattern.FindStringSubmatch(page(m.metrics + "/takeover")); found != nil {
+		return found[1]
+	}
+	return ""
+}
+
+func (m *member) hasSwitched() bool {
+	require(!m.hasExited(), "%s has exited", m.name)
+	return strings.Contains(page(m.metrics+"/metrics"), "\netched_")
 }
 
 // connect returns a client with the certificate of `user`, or with the password of `user` if that is "login".

@@ -80,14 +80,14 @@ func (r *round) compact(revision int64, members []*member) {
 	must(root.Compact(background, revision, clientv3.WithCompactPhysical()))
 }
 
-// takeOver is a rolling update that waits for the health of each member. It calls `afterFirst` once one is replaced.
+// takeOver is a rolling update that waits for each member to be ready. It calls `afterFirst` once one is replaced.
 func (r *round) takeOver(afterFirst func()) {
-	majority := len(r.members)/2 + 1
 	for i, m := range r.members {
+		isLast := i+1 == len(r.members)
 		r.stop(m)
-		if i+1 < majority && r.chance(30) {
+		if !isLast && r.chance(30) {
 			r.startEtched(m)
-			m.awaitHealth()
+			m.awaitReadiness()
 			killed := r.killed
 			r.stop(m)
 			_, err := os.Stat(filepath.Join(m.dir, "member", "staged"))
@@ -97,8 +97,11 @@ func (r *round) takeOver(afterFirst func()) {
 			r.stop(m)
 		}
 		r.startEtched(m)
+		if isLast && r.random != nil {
+			await("the switch begins", func() bool { return m.stage() != "hosting" && m.stage() != "" || m.hasSwitched() })
+		}
 		// The switch takes some hundred milliseconds.
-		for r.chance(map[bool]int{true: 85, false: 40}[i+1 == majority]) {
+		for r.chance(map[bool]int{true: 85, false: 40}[isLast]) {
 			time.Sleep(time.Duration(r.random.Intn(250)) * time.Millisecond)
 			victim := r.members[r.random.Intn(i+1)]
 			require(!victim.hasExited(), "%s has exited", victim.name)
@@ -107,15 +110,30 @@ func (r *round) takeOver(afterFirst func()) {
 			r.startEtched(victim)
 		}
 		for _, replaced := range r.members[:i+1] {
-			replaced.awaitHealth()
+			if isLast {
+				await(replaced.name+" has switched", replaced.hasSwitched)
+			}
+			replaced.awaitReadiness()
+			require(isLast || replaced.stage() == "hosting", "%s is in stage %q", replaced.name, replaced.stage())
 		}
-		isNonVoting := strings.Contains(page(m.metrics+"/metrics"), "\netched_takeover_non_voting 1\n")
-		require(isNonVoting == (i+1 < majority), "%s is non-voting: %v", m.name, isNonVoting)
 		if i == 0 {
 			afterFirst()
 		}
-		time.Sleep(time.Second)
+		if !isLast && r.chance(50) {
+			r.survive(r.members[len(r.members)-1])
+		}
 	}
+}
+
+// survive shows that the cluster tolerates the failure of a member that has not been replaced.
+func (r *round) survive(victim *member) {
+	victim.stop(syscall.SIGTERM)
+	root := r.connect("root", r.members[0])
+	defer root.Close()
+	before := revisionOf(root)
+	await("writes go on without "+victim.name, func() bool { return revisionOf(root) > before+10 })
+	r.start(victim, r.etcd)
+	victim.awaitHealth()
 }
 
 // oracle starts etcd on the files that the member with the chosen log has kept.
@@ -180,7 +198,7 @@ func (r *round) rehearse() string {
 	// After a late compaction, the tables of the first member's rehearsal differ from the chosen data.
 	afterFirst := func() {}
 	if len(r.members) > 1 && r.chance(40) {
-		afterFirst = func() { r.compact(first-1, r.members[1:]) }
+		afterFirst = func() { r.compact(first-1, r.members) }
 	} else {
 		r.compact(first-1, r.members)
 	}
@@ -227,6 +245,8 @@ func (r *round) rehearse() string {
 }
 
 func play(title, folder, size string, random *rand.Rand) {
+	// Etched runs this etcd until the switch.
+	check(os.Setenv("PATH", must(filepath.Abs(folder))))
 	r := &round{cluster: newCluster(must(strconv.Atoi(size))), random: random,
 		etcd: filepath.Join(folder, "etcd"), etcdutl: filepath.Join(folder, "etcdutl")}
 	version, _, _ := strings.Cut(run(r.etcd, "--version"), "\n")

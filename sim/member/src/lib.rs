@@ -8,6 +8,7 @@
 
 pub mod client;
 pub mod embedded;
+pub mod etcd_program;
 mod file_system;
 pub mod host;
 pub mod outputs;

@@ -24,8 +24,8 @@ struct Service {
     signal: Option<oneshot::Sender<()>>,
     /// Whether READY is its last notification.
     is_ready: bool,
-    /// Whether it has sent that to let the other founders start, and does not serve yet.
-    awaits_founders: bool,
+    /// Whether it has sent that to let the other founders start, or for its etcd, and does not serve yet.
+    is_early: bool,
     open: Option<Node<SimRuntime>>,
 }
 
@@ -45,7 +45,7 @@ impl ServiceManager {
     /// Whether the process `incarnation` of `node` has said that it is ready.
     pub fn is_ready(&self, node: NodeId, incarnation: Option<u32>) -> bool {
         lock(&self.0).get(&node).is_some_and(|service| {
-            service.incarnation == incarnation && service.is_ready && !service.awaits_founders
+            service.incarnation == incarnation && service.is_ready && !service.is_early
         })
     }
 
@@ -69,13 +69,7 @@ impl ServiceManager {
         let incarnation = host.world.incarnation(node);
         lock(&self.0).insert(
             node,
-            Service {
-                incarnation,
-                signal: Some(signal),
-                is_ready: false,
-                awaits_founders: false,
-                open: None,
-            },
+            Service { incarnation, signal: Some(signal), is_ready: false, is_early: false, open: None },
         );
         let config = config.unwrap_or_else(|printed| exit(&printed.errors));
         if config.options.settings.contains("log-outputs") {
@@ -85,15 +79,17 @@ impl ServiceManager {
         let member = Member::start(config);
         let lend = async {
             let open = member.node().await;
-            lock(&self.0).entry(node).and_modify(|service| service.open = open);
+            lock(&self.0)
+                .entry(node)
+                .and_modify(|service| (service.open, service.is_early) = (open, service.is_ready));
             if member.ready().await.is_ok() {
-                lock(&self.0).entry(node).and_modify(|service| service.awaits_founders = false);
+                lock(&self.0).entry(node).and_modify(|service| service.is_early = false);
             }
         };
         let notify = |state: &str| {
             lock(&self.0).entry(node).and_modify(|service| {
                 service.is_ready = state == "READY=1";
-                service.awaits_founders = service.open.as_ref().is_some_and(Node::misses_founders);
+                service.is_early = service.open.as_ref().is_some_and(Node::misses_founders);
             });
         };
         let signals = stream::once(received).map(|_| "terminated").chain(stream::pending());

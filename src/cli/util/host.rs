@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use crate::config::options::Options;
 use crate::embed::Host;
 use crate::os::{self, OsHost, Progress, Screen};
-use crate::runtime::{FileKind, FileSystem};
+use crate::runtime::{FileKind, RunsEtcd};
 
 /// A machine that runs `etched util`.
-pub trait UtilHost: Host + FileSystem {
+pub trait UtilHost: Host + RunsEtcd {
     /// Whether `path` is a folder.
     fn is_dir(&self, path: &Path) -> bool {
         self.status(path).is_ok_and(|found| found.kind == FileKind::Folder)

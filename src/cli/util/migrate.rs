@@ -5,7 +5,7 @@ use super::flags::Given;
 use super::host::UtilHost;
 use super::{migrated_members, new_directory};
 use crate::config::v2::{DISCARD_FLAG, ENABLE_FLAG, V2Options};
-use crate::embed::takeover::choose_v2;
+use crate::embed::takeover::v2::choose_v2;
 use crate::types::Member;
 
 /// The text to print. Errors: one line for each problem.

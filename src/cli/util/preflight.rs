@@ -7,11 +7,10 @@ use super::host::UtilHost;
 use crate::config::options::Options;
 use crate::embed::Config;
 use crate::embed::takeover::peers::{Answer, ask};
-use crate::embed::takeover::readiness::as_client;
 use crate::embed::takeover::rehearsal::{Passed, describe_pause, rehearse};
 use crate::embed::takeover::resources::{MB, Needs};
-use crate::embed::takeover::route::targets;
-use crate::embed::takeover::{choose_v2, peer_tls};
+use crate::embed::takeover::v2::choose_v2;
+use crate::embed::takeover::{hosting, peer_tls};
 use crate::etcd::import::EtcdMember;
 use crate::node::directory::paths::{EtcdFolders, MEMBER};
 use crate::runtime::{Runtime, timeout};
@@ -81,7 +80,7 @@ async fn check<H: UtilHost>(host: &H, arguments: &[&str], report: &mut Report) -
     let mut cluster =
         Cluster { members: etcd.cluster.members.iter().cloned().collect(), etcd, peers, clients };
     cluster.update_members().await;
-    cluster.check_voters(report);
+    cluster.check_program(host, report);
     for member in &cluster.members {
         match cluster.check_member(member).await {
             Ok(finding) => report.add("ok", &format!("{} {finding}", name(member))),
@@ -93,7 +92,6 @@ async fn check<H: UtilHost>(host: &H, arguments: &[&str], report: &mut Report) -
     {
         report.refuse(&fault);
     }
-    cluster.check_forwarding(options, report).await;
     let (needs, bytes, heap_bytes) = cluster.measure(options).await?;
     let available = H::Runtime::memory().map(|memory| memory.available_bytes);
     let after_etcd = available.map(|available| available + heap_bytes);
@@ -143,10 +141,16 @@ fn split_arguments(arguments: &[&str]) -> (Vec<String>, [Option<FileFlag>; 3]) {
     (flags, files)
 }
 
+/// The member's own certificate is often valid for clients, too.
 fn client_tls(options: &Options, [ca, certificate, key]: [Option<FileFlag>; 3]) -> TlsSettings {
-    let own = as_client(&options.client_tls);
+    let own = &options.client_tls;
     let given = certificate.zip(key).map(|(certificate, key)| CertificateFiles { certificate, key });
-    TlsSettings { certificate: given.or(own.certificate), trusted_ca: ca.or(own.trusted_ca), ..own }
+    TlsSettings {
+        certificate: given.or_else(|| own.client_certificate.clone()).or_else(|| own.certificate.clone()),
+        trusted_ca: ca.or_else(|| own.trusted_ca.clone()),
+        accepts_any_server: own.accepts_any_server,
+        ..TlsSettings::default()
+    }
 }
 
 fn name(member: &Member) -> String {
@@ -187,7 +191,7 @@ impl<R: Runtime> Cluster<R> {
     /// Takes names and client URLs from the running member, whose database may not have them yet.
     async fn update_members(&mut self) {
         for url in self.own().peer_urls {
-            let Answer::Etcd(listed) = ask::<R>(&self.peers, &url, self.etcd.cluster_id, true).await else {
+            let Answer::Etcd(listed) = ask::<R>(&self.peers, &url, self.etcd.cluster_id).await else {
                 continue;
             };
             for Member { id, name, client_urls, .. } in listed {
@@ -212,24 +216,21 @@ impl<R: Runtime> Cluster<R> {
             match rehearse(host, &read()?, &options.node, (&self.peers, &urls), &mut None).await {
                 Ok(passed) => return Ok(passed),
                 // What a compaction does to the read differs from one attempt to the next.
-                Err(failure) if failure.reason() == fault => return Err(fault),
-                Err(failure) => fault = failure.reason().to_owned(),
+                Err(failure) if failure == fault => return Err(fault),
+                Err(failure) => fault = failure,
             }
         }
         Err(format!("{fault}; if etcd was compacting or defragmenting, run the check again"))
     }
 
-    fn check_voters(&self, report: &mut Report) {
-        match self.members.iter().filter(|member| !member.is_learner).count() {
-            1 => report.add("ok", "the only voter needs no flag"),
-            voters if voters % 2 == 0 => report.refuse(&format!(
-                "with {voters} voters, replacing half of them leaves neither etcd nor Etched with a quorum; \
-                 add or remove one"
-            )),
-            voters => report.add(
-                "warning",
-                &format!("with {} of {voters} voters replaced, and until one more is replaced after the switch, the cluster tolerates no failure", voters / 2),
-            ),
+    /// A missing etcd is only a warning, because the member may run in a container.
+    fn check_program(&self, host: &impl UtilHost, report: &mut Report) {
+        if self.members.iter().filter(|member| !member.is_learner).count() == 1 {
+            return report.add("ok", "the only voter needs no flag");
+        }
+        match hosting::find(host, self.etcd.minor_version()) {
+            Ok(program) => report.add("ok", &format!("{} can run until the switch", program.path.display())),
+            Err(fault) => report.add("warning", &fault),
         }
     }
 
@@ -238,7 +239,7 @@ impl<R: Runtime> Cluster<R> {
         let mut answer = Answer::Silent("it has no URL".to_owned());
         for url in &member.peer_urls {
             if matches!(answer, Answer::Silent(_)) {
-                answer = ask::<R>(&self.peers, url, self.etcd.cluster_id, true).await;
+                answer = ask::<R>(&self.peers, url, self.etcd.cluster_id).await;
             }
         }
         match answer {
@@ -249,7 +250,7 @@ impl<R: Runtime> Cluster<R> {
                     .to_owned());
             }
             Answer::Etched(status) => return Ok(format!("runs Etched, in stage {}", status.stage.name())),
-            Answer::Etcd(_) => {}
+            Answer::Etcd(_) | Answer::BehindProxy => {}
         }
         let text = |json: String, field| {
             serde_json::from_str::<serde_json::Value>(&json).ok()?[field].as_str().map(str::to_owned)
@@ -267,40 +268,6 @@ impl<R: Runtime> Cluster<R> {
         match text(health.clone(), "health").as_deref() {
             Some("true") => Ok(format!("runs etcd {version} and is healthy")),
             _ => Err(format!("is not healthy: {:.200}", health.trim())),
-        }
-    }
-
-    /// Warns of ports whose clients cannot be passed on.
-    async fn check_forwarding(&self, options: &Options, report: &mut Report) {
-        let own = &options.node.advertise_client_urls;
-        let others: Vec<&Member> =
-            self.members.iter().filter(|it| it.id != self.etcd.member_id && !it.is_learner).collect();
-        if others.is_empty() {
-            return;
-        }
-        let urls: Vec<String> = others.iter().flat_map(|other| targets(other, &self.members, own)).collect();
-        let has_tls = |url: &String| Url::of_address(url).has_tls();
-        let consequence = "until the switch, its clients need the endpoints of the other members";
-        for port in
-            options.listen_client.iter().filter(|port| !urls.iter().any(|url| has_tls(url) == has_tls(port)))
-        {
-            report.add(
-                "warning",
-                &format!("no other member advertises a URL of the same kind as {port}; {consequence}"),
-            );
-        }
-        let encrypted = |urls: &[String]| urls.iter().filter(|url| has_tls(url)).cloned().collect::<Vec<_>>();
-        for meant in encrypted(own) {
-            for url in encrypted(&urls) {
-                if let Some(Err(error)) =
-                    timeout::<R, _>(ANSWER_TIMEOUT, self.clients.dial_instead(&url, &meant)).await
-                {
-                    report.add(
-                        "warning",
-                        &format!("{url} cannot stand in for {meant} ({error}); {consequence}"),
-                    );
-                }
-            }
         }
     }
 

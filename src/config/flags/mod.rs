@@ -70,6 +70,16 @@ pub fn find(name: &str) -> Option<&'static Flag> {
     all().find(|flag| flag.name == name)
 }
 
+/// The name that etcd 3.5 and older may have for the flag `name`.
+pub fn experimental_name(name: &str) -> Option<String> {
+    EXPERIMENTAL.contains(&name).then(|| format!("experimental-{name}"))
+}
+
+/// The switch that those releases have in place of a feature gate.
+pub fn switch_instead_of(gate: &str) -> Option<&'static str> {
+    FORMER_SWITCHES.iter().find(|(_, other)| *other == gate).map(|(switch, _)| *switch)
+}
+
 /// Whether etcd lacks the flag, and its variable or key may be meant for another program.
 pub fn may_be_foreign(name: &str) -> bool {
     ["backup-interval", "backup-retention", "connection-threads"].contains(&name)

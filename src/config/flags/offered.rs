@@ -96,7 +96,7 @@ pub const SECTIONS: &[(&str, &[Flag])] = &[
         flag("replace-lost-member", Switch, "false",
             "if this member has lost its data, remove its old ID and rejoin automatically"),
         flag("take-over-etcd", Switch, "false",
-            "start on an etcd member's data directory, to move its cluster to Etched one member at a time"),
+            "start on an etcd member's data directory, and run etcd until all members can switch to Etched"),
         flag("abort-takeover", Switch, "false",
             "cancel a takeover and return the data directory to etcd as soon as that is safe"),
         flag("discard-v2", Switch, "false",

@@ -1,26 +1,29 @@
 //! Takes the steps that the rules name, until a log is chosen.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::pending;
 use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
 
+use super::interim::Interim;
 use super::peers::Peers;
-use super::readiness::Keeper;
-use super::route::Route;
-use super::rules::{self, Heard, Step};
+use super::rehearser::{Rehearser, Verdict, read_running};
+use super::rules::{self, Heard, Peer, Step};
 use super::staging::Staging;
-use super::status_pages::{Readiness, Shown, pages_of, serve_peers};
-use super::{advice, forwarding};
+use super::status_pages::{Shown, pages_of};
+use super::v2::choose_v2;
+use super::{advice, examination, peer_port};
 use crate::backup::snapshot::RecordSink;
-use crate::config::takeover::{FLAG, TakeoverMode};
+use crate::config::takeover::TakeoverMode;
+use crate::config::v2::V2Options;
 use crate::embed::host::Takeover;
 use crate::etcd::import::EtcdMember;
 use crate::node::directory::paths::EtcdFiles;
 use crate::node::{Imported, NodeConfig, listen_for_peers, peer_net, takeover};
 use crate::runtime::channel::watch;
-use crate::runtime::{Either, FileSystem, Instant, Runtime, select};
+use crate::runtime::{Either, Instant, RunsEtcd, Runtime, select};
 use crate::store::codec::takeover::{Decision, Stage, Status};
 use crate::types::Raise;
 
@@ -32,15 +35,23 @@ const SILENCE: Duration = Duration::from_secs(3);
 const HESITATION: Duration = Duration::from_secs(1);
 /// Time for the endorsers to hear of the end of an attempt.
 const NOTICE_TIME: Duration = Duration::from_secs(2);
+/// Time from the stop of etcd after which a member that has no vote starts it again.
+const PATIENCE: Duration = Duration::from_secs(6);
 /// Time between two log lines about a member that waits.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
-struct Agreement<'a, H: FileSystem> {
+struct Agreement<'a, H: RunsEtcd> {
     files: &'a EtcdFiles<H>,
     staging: &'a Staging<'a, H>,
     etcd: EtcdMember,
     config: &'a NodeConfig,
     mode: TakeoverMode,
+    v2: V2Options,
+    interim: Interim<'a, H>,
+    /// When etcd has stopped, if this member runs it whenever the switch fails.
+    stopped_at: Option<Instant>,
+    /// The attempts that `own` is recent enough to be compared with, although etcd runs.
+    compared: BTreeSet<u64>,
     peers: Peers<H::Runtime>,
     random: ChaCha8Rng,
     own: Status,
@@ -57,42 +68,40 @@ struct Agreement<'a, H: FileSystem> {
     reported: Option<(Instant, Shown)>,
     /// What the others see. It follows `own` once that is durable.
     shown: watch::Sender<Shown>,
-    readiness: watch::Receiver<Readiness>,
 }
 
 /// Returns this member's status after the decision, which is durable, and the state if it was this member's.
-pub(super) async fn run<H: FileSystem>(
-    files: &EtcdFiles<H>,
+pub(super) async fn run<H: RunsEtcd>(
+    (files, lock): (&EtcdFiles<H>, &mut Option<H::Lock>),
     staging: &Staging<'_, H>,
     etcd: EtcdMember,
     own: Status,
     start: Takeover<'_, H::Runtime>,
 ) -> Result<(Status, Option<Imported<H::Runtime>>), String> {
-    let config = &start.options.node;
-    // The last process may have ended between a change and its sync.
-    let recovered = match own.stage {
-        Stage::Endorsing { .. } => files.bar().and_then(|()| files.write_record(&own)),
-        _ if files.is_barred() => files.lift_bar(),
-        _ => Ok(()),
-    };
-    recovered.map_err(|error| files.failed(error))?;
+    let Takeover { options, mode, v2, etcd: settings, ports, runs_etcd, mut must_stop, .. } = start;
+    let config = &options.node;
     let net = peer_net::<H::Runtime>(config, files.host().net()).map_err(|error| error.to_string())?;
     let listeners = listen_for_peers(config, &net).await.map_err(|error| error.to_string())?;
     let (shown, watched) = watch::channel(Shown::new(own.clone()));
-    let (keeper, readiness) = Keeper::new(files.host(), staging, &etcd, start.options, watched.clone());
-    let pages = pages_of(watched.clone());
-    let _ = start.pages.send(Some(pages.clone()));
+    let _ = start.pages.send(Some(pages_of::<H::Runtime>(files.host().net(), watched.clone())));
     let serve =
-        |listener| H::Runtime::spawn("takeover pages", serve_peers::<H::Runtime>(listener, pages.clone()));
+        |listener| H::Runtime::spawn("peer port", peer_port::serve(listener, net.clone(), watched.clone()));
     let servers: Vec<_> = listeners.into_iter().map(serve).collect();
-    let (peers, since) = (Peers::new(net, &own), H::Runtime::now());
+    let (verdict, since) = (&watch::channel(Verdict::NotDue).0, H::Runtime::now());
+    let can_host = mode == TakeoverMode::Asked && rules::has_other_voters(&own) && own.restored.is_none();
+    let interim =
+        Interim { files, options, settings, net: net.clone(), lock, ports, child: None, runs_etcd, verdict };
     let mut agreement = Agreement {
         files,
         staging,
         etcd,
         config,
-        mode: start.mode,
-        peers,
+        mode,
+        v2,
+        interim,
+        stopped_at: (can_host && !config.force_new_cluster).then_some(since),
+        compared: BTreeSet::new(),
+        peers: Peers::new(net.clone(), &own),
         random: H::Runtime::rng("takeover"),
         own,
         since,
@@ -102,12 +111,15 @@ pub(super) async fn run<H: FileSystem>(
         proposal_at: None,
         reported: None,
         shown,
-        readiness,
     };
-    let forwarding =
-        forwarding::serve(start.listeners, files.host().net(), watched, pages.clone(), start.max_connections);
-    let serving = select(forwarding, keeper.run(start.mode));
-    let Either::First(decided) = select(agreement.decide(start.on_forwarding), serving).await;
+    let rehearser = Rehearser { files, staging, config, v2, net, shown: watched, verdict };
+    let working = select(agreement.decide(start.on_hosting), rehearser.run());
+    let Either::First(Either::First(decided)) = select(working, must_stop.wait_for(|must| *must)).await
+    else {
+        agreement.leave().await;
+        return pending().await;
+    };
+    agreement.interim.stop().await;
     // The member binds these ports again.
     for mut server in servers {
         server.abort();
@@ -117,21 +129,24 @@ pub(super) async fn run<H: FileSystem>(
     decided.map(|imported| (agreement.own, imported))
 }
 
-impl<H: FileSystem> Agreement<'_, H> {
+impl<H: RunsEtcd> Agreement<'_, H> {
     async fn decide(
         &mut self,
-        on_forwarding: &(dyn Fn() + Sync),
+        on_hosting: &(dyn Fn() + Sync),
     ) -> Result<Option<Imported<H::Runtime>>, String> {
         if self.config.force_new_cluster {
             let attempt = self.propose()?;
             self.import(attempt).await?;
             return self.conclude().await.map(Some);
         }
+        self.peers.follow(&mut self.own.peer_urls);
+        self.peers.first_answers().await;
         loop {
+            self.own.peer_urls.extend(self.interim.members().into_iter().flat_map(|member| member.peer_urls));
             self.peers.follow(&mut self.own.peer_urls);
-            self.show()?;
-            if self.shown.borrow().is_forwarding() {
-                on_forwarding();
+            self.show();
+            if self.shown.borrow().has_verdict() {
+                on_hosting();
             }
             let heard = self.hear().await;
             let (step, now) = (rules::next(&self.own, &heard, self.mode), H::Runtime::now());
@@ -139,6 +154,17 @@ impl<H: FileSystem> Agreement<'_, H> {
                 self.proposal_at.take_if(|at| *at < now);
             }
             match (step, self.own.stage.clone()) {
+                (Step::Host, _) => self.host(),
+                (Step::Wait, Stage::Hosting { .. }) => {
+                    self.interim.keep_running(&self.etcd).await?;
+                    self.peers.changed().await;
+                }
+                (Step::Switch, _) => self.switch().await?,
+                (Step::Wait | Step::Propose { .. }, Stage::NonVoting)
+                    if self.stopped_at.is_some_and(|at| now > at + PATIENCE) =>
+                {
+                    self.fall_back("the members have not agreed on a log in time".to_owned())
+                }
                 (Step::Wait, Stage::Proposing { .. }) if now > self.since + PROPOSAL_TIME => {
                     self.withdraw()?
                 }
@@ -176,8 +202,58 @@ impl<H: FileSystem> Agreement<'_, H> {
                 self.has_joined.insert(*attempt, has_joined);
             }
         }
+        self.refresh_sample(&peers).await;
         let joined_before = self.has_joined.iter().filter(|(_, has)| **has).map(|(it, _)| *it).collect();
-        Heard { peers, on_etcd, joined_before }
+        let listed = self.interim.members().iter().map(|member| member.id).collect();
+        Heard { peers, on_etcd, joined_before, listed }
+    }
+
+    /// The log of a running etcd may overlap with a chosen one, although it did not at the start.
+    async fn refresh_sample(&mut self, peers: &[Peer]) {
+        let mut attempts = peers.iter().filter_map(|peer| peer.status.stage.decision()).map(|it| it.attempt);
+        if self.interim.child.is_some()
+            && let Some(attempt) = attempts.find(|attempt| !self.compared.contains(attempt))
+            && let Ok(etcd) = read_running(self.files).await
+        {
+            (self.own.sample, self.own.commit) = (etcd.sample, etcd.commit);
+            self.compared.insert(attempt);
+        }
+    }
+
+    /// Stops etcd gracefully. It needs the peer port until then, to hand over its leadership.
+    async fn leave(&mut self) {
+        self.interim.verdict.send_replace(Verdict::Failed("it is shutting down".to_owned()));
+        self.show();
+        self.interim.stop().await;
+    }
+
+    fn host(&mut self) {
+        assert_eq!(self.own.stage, Stage::NonVoting, "a member with a vote must not run etcd");
+        self.stopped_at = Some(H::Runtime::now());
+        self.enter(Stage::Hosting { is_ready: false }, false);
+    }
+
+    /// Leaves the cluster to etcd, until a later rehearsal has passed.
+    fn fall_back(&mut self, reason: String) {
+        sometimes!("a member starts etcd again after a failed switch");
+        self.interim.verdict.send_replace(Verdict::Failed(format!("the switch has failed: {reason}")));
+        self.host();
+    }
+
+    /// The others see the member as free to vote only with the log that etcd has left.
+    async fn switch(&mut self) -> Result<(), String> {
+        self.stopped_at = Some(H::Runtime::now());
+        self.interim.take_back().await?;
+        self.show();
+        let read = examination::read(self.files).await;
+        self.enter(Stage::NonVoting, false);
+        match read.and_then(|(mut etcd, own)| choose_v2(&mut etcd, self.v2).map(|_| (etcd, own))) {
+            Ok((etcd, own)) => {
+                (self.etcd, self.own) = (etcd, Status { peer_urls: self.own.peer_urls.clone(), ..own });
+            }
+            Err(reason) => self.fall_back(reason),
+        }
+        Ok(())
     }
 
     /// The member that this one endorses, if it may be lost.
@@ -200,26 +276,24 @@ impl<H: FileSystem> Agreement<'_, H> {
         (self.own.stage, self.own.is_provisional, self.since) = (stage, is_provisional, H::Runtime::now());
     }
 
-    /// Publishes the status, and logs changes. Errors: etcd runs, and the operator has not asked for its takeover.
-    fn show(&mut self) -> Result<(), String> {
-        let route = match self.own.stage {
-            Stage::NonVoting | Stage::Aborting => self.peers.route(&self.config.advertise_client_urls),
-            _ => Route::Close,
-        };
-        if self.mode == TakeoverMode::Unasked && matches!(route, Route::Forward(_)) {
-            return Err(format!("the other members run etcd; add --{FLAG} to move the cluster to Etched"));
+    /// Publishes the status, and logs changes.
+    fn show(&mut self) {
+        let (mut shown, now) = (self.shown.borrow().clone(), H::Runtime::now());
+        let agrees = self.interim.assess(&self.peers, &mut shown);
+        if let Stage::Hosting { is_ready } = &mut self.own.stage {
+            // Once etcd is gone, the others must still see that this member takes part.
+            *is_ready = agrees || *is_ready && self.interim.child.is_none();
         }
-        let (readiness, now) = (self.readiness.borrow().clone(), H::Runtime::now());
-        let shown = Shown { status: self.own.clone(), route, readiness };
+        shown.status = self.own.clone();
         let is_reported =
             |(at, last): &(Instant, Shown)| last.summary() == shown.summary() && now < *at + REPORT_INTERVAL;
         if !self.reported.as_ref().is_some_and(is_reported) {
-            tracing::warn!(members = self.peers.describe(&self.own), "{}", shown.summary());
+            let (members, reason) = (self.peers.describe(&self.own), shown.obstacle.as_deref());
+            tracing::warn!(members, reason, "{}", shown.summary());
             self.advise();
             self.reported = Some((now, shown.clone()));
         }
         self.shown.send_if_modified(|old| std::mem::replace(old, shown.clone()) != shown);
-        Ok(())
     }
 
     /// Logs what the operator can do about a wait that may never end.
@@ -283,9 +357,10 @@ impl<H: FileSystem> Agreement<'_, H> {
                 self.enter(Stage::Proposing { attempt }, false);
                 Ok(())
             }
+            Err(error) if self.stopped_at.is_some() => self.withdraw().map(|()| self.fall_back(error)),
             Err(error) => {
                 self.withdraw()?;
-                self.show()?;
+                self.show();
                 let endorsing = Stage::Endorsing { proposer, attempt };
                 self.peers
                     .wait_for(&self.own, NOTICE_TIME, |all| all.iter().all(|it| it.stage != endorsing))
@@ -305,7 +380,7 @@ impl<H: FileSystem> Agreement<'_, H> {
         let endorsers =
             peers.iter().filter(|it| it.status.stage == Stage::Endorsing { proposer, attempt }).count();
         self.record(decision)?;
-        self.show()?;
+        self.show();
         // They say so once they are open, and the first election needs them.
         let is_open = |it: &&Status| it.stage.decision().is_some_and(|it| it.attempt == attempt);
         self.peers

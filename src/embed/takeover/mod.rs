@@ -1,49 +1,45 @@
 //! Takes a member over from etcd, before it is opened. docs/internals/takeover.md has the protocol and why it is safe.
 //!
+//! - `examination`: reads etcd's files at the start.
 //! - `rules`: what a member does next, from its own status and those of the others.
 //! - `agreement`: takes these steps until a log is chosen.
 //! - `advice`: what the operator can do if none is.
-//! - `peers`, `status_pages`: how members learn each other's status. Nothing is sent to a member; each asks.
-//! - `route`, `forwarding`: pass clients on to etcd meanwhile.
-//! - `rehearsal`, `peer_tls`: what is checked while etcd has its quorum. `readiness` runs it in a member.
+//! - `peers`, `peer_port`, `status_pages`: how members learn each other's status. Nothing is sent to a member; each asks.
+//! - `interim`, `hosting`: run etcd until all members are ready.
+//! - `rehearsal`, `peer_tls`: what is checked meanwhile. `rehearser` runs it in a member.
 //! - `staging`: the tables that a rehearsal leaves for the switch.
 //! - `resources`: the memory and disk space that the data needs.
 
 mod advice;
 mod agreement;
-mod forwarding;
+mod examination;
+pub(crate) mod hosting;
+mod interim;
+mod peer_port;
 pub(crate) mod peer_tls;
 pub(crate) mod peers;
-pub(crate) mod readiness;
 pub(crate) mod rehearsal;
+mod rehearser;
 pub(crate) mod resources;
-pub(crate) mod route;
 mod rules;
 mod staging;
 mod status_pages;
-mod v2;
+pub(crate) mod v2;
 
-pub(crate) use v2::choose_v2;
-
-use std::collections::BTreeSet;
 use std::io;
 
 use self::staging::Staging;
 use super::directories::paths_of;
 use super::host::Takeover;
 use crate::config::options::Options;
-use crate::config::takeover::{ABORT_FLAG, FLAG, TakeoverMode};
-use crate::etcd::files::EtcdDatabase;
-use crate::etcd::import::{EtcdMember, ImportError, with_database};
+use crate::config::takeover::TakeoverMode;
 use crate::node::directory::DataDirectory;
 use crate::node::directory::paths::{Claim, EtcdFiles};
-use crate::node::jwt::Jwt;
 use crate::node::{Imported, Node, takeover};
-use crate::runtime::{Disk, File, FileSystem, OpenMode, Runtime};
+use crate::runtime::{Disk, File, OpenMode, RunsEtcd, Runtime};
 use crate::store::codec::takeover::{Decision, RECORD, Stage, Status};
-use crate::types::Member;
 
-impl<H: FileSystem> Claim<H> {
+impl<H: RunsEtcd> Claim<H> {
     /// Turns a directory of etcd into one of Etched, together with the other members. Does nothing to other directories.
     pub async fn take_over(
         &mut self,
@@ -65,14 +61,29 @@ impl<H: FileSystem> Claim<H> {
                 (done, None)
             }
             record => {
-                let (etcd, own) = examine(&files, &start, record).await?;
-                agreement::run(&files, &staging, etcd, own, start).await?
+                let (etcd, own) = examination::examine(&files, &start, record).await?;
+                self.prepare(&files, &own)?;
+                agreement::run((&files, self.etcd_lock()), &staging, etcd, own, start).await?
             }
         };
         drop(staging);
         let Stage::Done(decision) = &status.stage else { unreachable!("the agreement ends with a decision") };
         self.keep();
         self.complete(&files, options, status.member_id, decision).await.map(|()| imported)
+    }
+
+    /// Brings the fence in line with `own`. A member without a vote also tries the moves that follow a decision.
+    fn prepare(&mut self, files: &EtcdFiles<H>, own: &Status) -> Result<(), String> {
+        // The last process may have ended between a change and its sync.
+        let recovered = match own.stage {
+            Stage::Endorsing { .. } => files.bar().and_then(|()| files.write_record(own)),
+            _ => files.lift_bar(),
+        };
+        recovered.map_err(|error| files.failed(error))?;
+        match own.stage {
+            Stage::Hosting { .. } | Stage::NonVoting => files.try_moves(self.etcd_lock()),
+            _ => Ok(()),
+        }
     }
 
     async fn complete(
@@ -88,97 +99,10 @@ impl<H: FileSystem> Claim<H> {
             takeover::complete::<H::Runtime>(&self.arrange()?, &options.node, member_id, decision).await?;
         }
         self.forget_etcd();
-        files.remove_bars().map_err(|error| files.failed(error))?;
+        files.finish().map_err(|error| files.failed(error))?;
         let path = kept.display().to_string();
         tracing::info!(path, "took over from etcd; its files are kept until you remove them");
         Ok(())
-    }
-}
-
-/// Reads etcd's files, and refuses a start that cannot take them over. `record` is an endorsement.
-async fn examine<H: FileSystem>(
-    files: &EtcdFiles<H>,
-    start: &Takeover<'_, H::Runtime>,
-    record: Option<Status>,
-) -> Result<(EtcdMember, Status), String> {
-    let (found, top, config) = (files.clone(), files.top.display(), &start.options.node);
-    let read = H::Runtime::spawn_blocking("etcd's log", move || read(&found));
-    let (mut etcd, restored) = read.await.map_err(|error| error.to_string())??;
-    check_member(&etcd, start).map_err(|fault| format!("data directory {top} {fault}"))?;
-    let (member_id, voters) = (etcd.member_id, etcd.cluster.voters.clone());
-    let is_alone = voters.iter().all(|voters| voters.iter().eq([&member_id]));
-    if start.mode == TakeoverMode::Unasked && !(is_alone || restored.is_some() || config.force_new_cluster) {
-        let way_back = if files.is_barred() {
-            format!(", or go back to etcd with --{ABORT_FLAG}")
-        } else {
-            String::new()
-        };
-        return Err(format!(
-            "data directory {top} contains etcd data from a cluster of several members; add --{FLAG} to move that \
-             cluster to Etched, one member at a time{way_back}"
-        ));
-    }
-    if start.mode != TakeoverMode::Abort {
-        // After the decision there is no way back for a member that cannot start.
-        config.jwt.clone().map(Jwt::<H::Runtime>::open).transpose()?;
-        choose_v2(&mut etcd, start.v2)?.iter().for_each(|note| tracing::warn!("{note}"));
-        resources::check(files, &etcd, config).await?;
-        etcd.left_behind().iter().for_each(|note| tracing::warn!("{note}"));
-    }
-    let mut peer_urls: BTreeSet<String> = etcd.cluster.peer_urls.clone();
-    peer_urls.extend(start.intended.iter().flat_map(|member| member.peer_urls.clone()));
-    let stage = rules::free_stage(start.mode);
-    let own = Status {
-        cluster_id: etcd.cluster_id,
-        member_id,
-        stage,
-        is_provisional: false,
-        log: etcd.end,
-        commit: etcd.commit,
-        sample: etcd.sample.clone(),
-        restored,
-        voters,
-        peer_urls,
-    };
-    match record {
-        None => Ok((etcd, own)),
-        Some(record) if record.log == own.log => Ok((etcd, record)),
-        Some(_) => Err(format!(
-            "etcd has run on data directory {top} although it was fenced; if no member has completed the takeover, \
-             remove {}",
-            files.member.join(RECORD).display()
-        )),
-    }
-}
-
-/// The member, and the hash of its data if it is a fresh restore for a cluster. Blocks.
-fn read<H: FileSystem>(files: &EtcdFiles<H>) -> Result<(EtcdMember, Option<u64>), String> {
-    let etcd = EtcdMember::read(files.host(), &files.snap, &files.log).map_err(|error| {
-        let (ImportError::Database(line) | ImportError::Log(line)) = error;
-        format!("{line}; replace this etcd member or restore a snapshot, then restart Etched")
-    })?;
-    let hash = || with_database(files.host(), &etcd.database_path, EtcdDatabase::fingerprint);
-    let restored = (etcd.is_unused() && etcd.cluster.members.iter().count() > 1).then(hash).transpose()?;
-    Ok((etcd, restored))
-}
-
-/// Errors: the flags describe another member of the cluster than the one in the directory.
-fn check_member<R: Runtime>(etcd: &EtcdMember, start: &Takeover<'_, R>) -> Result<(), String> {
-    let (name, members) = (&start.options.node.name, &etcd.cluster.members);
-    let urls = || start.intended.iter().filter(|it| it.name == *name).flat_map(|own| &own.peer_urls);
-    let is_meant = |member: &Member| member.name == *name || urls().any(|url| member.peer_urls.contains(url));
-    let own = members.get(etcd.member_id);
-    if own.is_none() && start.options.node.force_new_cluster {
-        return Err(
-            "has a member of etcd that was removed from its cluster; use the data directory of another member".to_owned()
-        );
-    }
-    match own.filter(|own| !is_meant(own) && members.iter().any(is_meant)) {
-        None => Ok(()),
-        Some(Member { id, peer_urls, .. }) => Err(format!(
-            "contains the etcd data of another member ({id:x} at {}); start {name:?} with its own data directory",
-            peer_urls.join(",")
-        )),
     }
 }
 

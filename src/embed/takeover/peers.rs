@@ -3,22 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::route::{Route, targets};
+use super::peer_port::passes_frames;
 use super::rules::{Peer, is_stranger};
 use crate::backup::snapshot::parse_list;
 use crate::runtime::channel::watch;
 use crate::runtime::{Instant, Net, Runtime, Task, timeout};
-use crate::store::codec::takeover::Status;
+use crate::store::codec::takeover::{Stage, Status};
 use crate::transport::pages;
 use crate::transport::tls::SecureNet;
 use crate::types::Member;
 
-/// Clients wait from the stop of a majority's last etcd until the members have found each other.
+/// Clients wait from the stop of etcd until the members have found each other.
 const INTERVAL: Duration = Duration::from_millis(50);
 const ETCD_INTERVAL: Duration = Duration::from_millis(200);
 /// Each question takes a TLS handshake, and nothing waits for a member's answer to itself.
 const OWN_INTERVAL: Duration = Duration::from_secs(1);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// A member that learns of a decision in this time need not start etcd.
+const FIRST_ANSWERS: Duration = Duration::from_millis(300);
 /// Bounds what other members can make this one ask.
 const MAX_URLS: usize = 64;
 
@@ -28,14 +30,16 @@ pub enum Answer {
     /// etcd, with its members.
     Etcd(Vec<Member>),
     Etched(Box<Status>),
+    /// A member answers in HTTP, but Etched's frames do not reach it.
+    BehindProxy,
     /// No member of this cluster answers, for this reason.
     Silent(String),
 }
 
-/// Asks once. `was_etcd` saves a request.
-pub async fn ask<R: Runtime>(net: &impl Net, url: &str, cluster_id: u64, was_etcd: bool) -> Answer {
+/// Asks once.
+pub async fn ask<R: Runtime>(net: &impl Net, url: &str, cluster_id: u64) -> Answer {
     let asked = async {
-        for path in if was_etcd { ["/members", "/takeover"] } else { ["/takeover", "/members"] } {
+        for path in ["/takeover", "/members"] {
             let response = pages::get(net, url, path).await.map_err(|error| error.to_string())?;
             let status = serde_json::from_slice::<Status>(&response.body).ok();
             if let Some(status) = status.filter(|status| status.cluster_id == cluster_id) {
@@ -82,7 +86,7 @@ impl<R: Runtime> Peers<R> {
             let heard: Vec<&String> = match answer {
                 Answer::Etcd(members) => members.iter().flat_map(|member| &member.peer_urls).collect(),
                 Answer::Etched(status) => status.peer_urls.iter().collect(),
-                Answer::Silent(_) => continue,
+                Answer::BehindProxy | Answer::Silent(_) => continue,
             };
             let new: Vec<String> = heard.into_iter().filter(|url| !urls.contains(*url)).cloned().collect();
             urls.extend(new.into_iter().take(MAX_URLS.saturating_sub(urls.len())));
@@ -98,6 +102,12 @@ impl<R: Runtime> Peers<R> {
                 R::spawn("takeover questions", asking)
             });
         }
+    }
+
+    /// Waits briefly for an answer from each URL.
+    pub async fn first_answers(&self) {
+        let mut answers = self.answers.subscribe();
+        timeout::<R, _>(FIRST_ANSWERS, answers.wait_for(|all| all.len() == self.askers.len())).await;
     }
 
     /// Waits for the next answer, or for a moment.
@@ -136,23 +146,22 @@ impl<R: Runtime> Peers<R> {
         }
     }
 
-    /// Where clients go: to etcd, if it runs on a majority of its voters.
-    pub fn route(&self, own_client_urls: &[String]) -> Route {
-        let answers = self.answers.borrow();
-        let lists = answers.values().filter_map(|(asked, answer)| match answer {
-            Answer::Etcd(members) => Some((asked, members)),
+    /// The members that run Etched, and that its frames reach.
+    pub fn on_etched(&self) -> BTreeSet<u64> {
+        let id = |(_, answer): &(Instant, Answer)| match answer {
+            Answer::Etched(status) => Some(status.member_id),
             _ => None,
-        });
-        let Some((_, members)) = lists.max_by_key(|(asked, _)| **asked) else { return Route::Hold };
-        let runs_etcd = |member: &&Member| {
-            member.peer_urls.iter().any(|url| matches!(answers.get(url), Some((_, Answer::Etcd(_)))))
         };
-        let voters = members.iter().filter(|member| !member.is_learner);
-        let running: Vec<&Member> = voters.clone().filter(runs_etcd).collect();
-        if 2 * running.len() <= voters.count() {
-            return Route::Hold;
-        }
-        Route::Forward(running.into_iter().flat_map(|it| targets(it, members, own_client_urls)).collect())
+        self.answers.borrow().values().filter_map(id).collect()
+    }
+
+    /// Why the new cluster would not work.
+    pub fn obstacle(&self) -> Option<String> {
+        let answers = self.answers.borrow();
+        let (url, _) = answers.iter().find(|(_, (_, answer))| matches!(answer, Answer::BehindProxy))?;
+        Some(format!(
+            "{url} passes on HTTP, but not the protocol of Etched's members; let the proxy in front of it forward TCP"
+        ))
     }
 
     /// The member list of the cluster that `attempt` has founded.
@@ -186,6 +195,7 @@ impl<R: Runtime> Peers<R> {
             }
             Answer::Etched(other) if is_stranger(own, other) => format!("{url}: Etched, with different data"),
             Answer::Etched(other) => format!("{url}: Etched, {}", other.stage.name()),
+            Answer::BehindProxy => format!("{url}: Etched, behind an HTTP proxy"),
             Answer::Silent(reason) => format!("{url}: {reason}"),
         };
         self.answers.borrow().iter().map(describe).collect::<Vec<_>>().join("; ")
@@ -198,14 +208,25 @@ async fn keep_asking<R: Runtime>(
     (cluster_id, member_id): (u64, u64),
     answers: watch::Sender<Answers>,
 ) {
-    let mut is_etcd = false;
+    let mut has_passed_frames = false;
     loop {
         let asked = R::now();
-        let answer = ask::<R>(&net, &url, cluster_id, is_etcd).await;
-        is_etcd = matches!(answer, Answer::Etcd(_));
+        let mut answer = ask::<R>(&net, &url, cluster_id).await;
+        // Before its first vote. Members that run the new cluster take the question for a real one.
+        let is_free = |stage: &Stage| matches!(stage, Stage::Hosting { .. } | Stage::NonVoting);
+        if !has_passed_frames && matches!(&answer, Answer::Etched(status) if is_free(&status.stage)) {
+            match timeout::<R, _>(ANSWER_TIMEOUT, passes_frames(&net, &url)).await {
+                Some(Ok(true)) => has_passed_frames = true,
+                Some(Ok(false)) => answer = Answer::BehindProxy,
+                None => answer = Answer::Silent("it did not answer Etched's protocol in time".to_owned()),
+                Some(Err(error)) => answer = Answer::Silent(error.to_string()),
+            }
+        }
+        has_passed_frames &= matches!(answer, Answer::Etched(_));
         let interval = match &answer {
-            Answer::Etcd(_) => ETCD_INTERVAL,
             Answer::Etched(status) if status.member_id == member_id => OWN_INTERVAL,
+            Answer::Etched(status) if status.stage == (Stage::Hosting { is_ready: false }) => ETCD_INTERVAL,
+            Answer::Etcd(_) | Answer::BehindProxy => ETCD_INTERVAL,
             _ => INTERVAL,
         };
         answers.send_if_modified(|answers| {

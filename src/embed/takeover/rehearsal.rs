@@ -1,4 +1,4 @@
-//! Runs the whole import while etcd still has its quorum, and judges the result.
+//! Runs the whole import while etcd runs, and judges the result.
 //!
 //! Hashes are compared at the revision of the commit index, because etcd may replace later entries.
 
@@ -37,27 +37,12 @@ pub(crate) struct Passed {
     pub size_bytes: u64,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Failure {
-    /// The same files and flags fail again.
-    Lasting(String),
-    /// It depends on other members.
-    Transient(String),
-}
-
-impl Failure {
-    pub fn reason(&self) -> &str {
-        let (Failure::Lasting(reason) | Failure::Transient(reason)) = self;
-        reason
-    }
-}
-
 /// What the operator has to expect for data of `size_bytes`.
 pub(crate) fn describe_pause(size_bytes: u64, import_time: Duration) -> String {
     let (by_size, by_time) =
         (size_bytes as f64 / PAUSE_BYTES_PER_SECOND, import_time.as_secs_f64() * PAUSE_PER_IMPORT);
     let pause = PAUSE_SECONDS + by_size.max(by_time);
-    format!("writes pause for about {pause:.0} s, plus the time that a member needs to restart")
+    format!("writes pause for about {pause:.0} s")
 }
 
 /// Imports `etcd`, and compares it with each member of etcd that runs at `peer_urls`. Writes nothing, except to
@@ -68,19 +53,19 @@ pub(crate) async fn rehearse<H: FileSystem>(
     config: &NodeConfig,
     (net, peer_urls): (&SecureNet<H::Runtime>, &[String]),
     draft: &mut Option<Draft<H::Runtime>>,
-) -> Result<Passed, Failure> {
+) -> Result<Passed, String> {
     let (files, member, settings, began) = (host.clone(), etcd.clone(), config.clone(), H::Runtime::now());
     let mut lent = draft.take();
     let import = H::Runtime::spawn_blocking("rehearsal", move || {
         (member.trial(&files, &settings, lent.as_mut().map(|draft| draft as &mut dyn RecordSink)), lent)
     });
     let trial;
-    (trial, *draft) = import.await.map_err(|error| Failure::Lasting(error.to_string()))?;
-    let (trial, import_time) = (Arc::new(trial.map_err(Failure::Lasting)?), H::Runtime::now() - began);
+    (trial, *draft) = import.await.map_err(|error| error.to_string())?;
+    let (trial, import_time) = (Arc::new(trial?), H::Runtime::now() - began);
     let (size_bytes, revision) = (trial.size_bytes(), trial.committed_revision);
     let comparison = Comparison { trial, net, cluster_id: etcd.cluster_id };
     let judged = async {
-        let quota = comparison.trial.check_quota(config).map_err(Failure::Lasting)?;
+        let quota = comparison.trial.check_quota(config)?;
         let (summary, skipped) = match comparison.with_all(peer_urls).await? {
             Ok(urls) => (format!("the import matches etcd's HashKV at revision {revision} on {urls}"), None),
             Err(why) => (
@@ -117,16 +102,16 @@ struct Comparison<'a, R: Runtime> {
 
 impl<R: Runtime> Comparison<'_, R> {
     /// The URLs that have the same data, or why none can tell. One at a time, because a hash delays that member's writes.
-    async fn with_all(&self, urls: &[String]) -> Result<Result<String, String>, Failure> {
+    async fn with_all(&self, urls: &[String]) -> Result<Result<String, String>, String> {
         let (mut same, mut incomparable, mut is_behind) = (Vec::new(), None, false);
         for url in urls {
             match self.with(url).await {
                 Outcome::Same => same.push(url.as_str()),
                 Outcome::Different(difference) => {
-                    return Err(Failure::Lasting(format!(
+                    return Err(format!(
                         "the import differs from etcd's data on {url}: {difference}; if etcd's members have \
                          different hashes, replace the one that is corrupt, and otherwise report this as a bug"
-                    )));
+                    ));
                 }
                 Outcome::Incomparable(why) => incomparable = Some(format!("{url} {why}")),
                 Outcome::Behind => is_behind = true,
@@ -137,10 +122,10 @@ impl<R: Runtime> Comparison<'_, R> {
         match incomparable {
             _ if !same.is_empty() => Ok(Ok(same.join(", "))),
             Some(why) => Ok(Err(why)),
-            None if is_behind => Err(Failure::Transient(format!(
-                "the import has revision {revision}, which no member of etcd has reached"
-            ))),
-            None => Err(Failure::Transient("no member of etcd answers a request for its HashKV".to_owned())),
+            None if is_behind => {
+                Err(format!("the import has revision {revision}, which no member of etcd has reached"))
+            }
+            None => Err("no member of etcd answers a request for its HashKV".to_owned()),
         }
     }
 

@@ -4,21 +4,23 @@
 //!
 //! | Stage | Entered when | Durable before it is published |
 //! |---|---|---|
-//! | `non_voting` | the member starts, or an attempt ends | nothing |
-//! | `aborting` | the same with `--abort-takeover` | nothing |
+//! | `hosting` | the member starts, or the switch has taken too long; it runs etcd | nothing |
+//! | `non_voting` | all members are ready and it has killed its etcd, or an attempt ends | nothing |
+//! | `aborting` | the member starts, or an attempt ends, with `--abort-takeover` | nothing |
 //! | `proposing`, provisional | it forms a quorum with `non_voting` members whose logs are no newer | the fence |
 //! | `endorsing`, provisional | a proposer's log is at least as up to date | the fence and the attempt's id |
 //! | `proposing` | a quorum votes for its attempt, and it has imported its log | the imported state |
 //! | `endorsing` | the proposer has finished its import | the binding vote |
 //! | `done` | a quorum is bound to its attempt, or it adopts a decision | the decision |
 //!
+//! - A single voter, and a fresh restore among others of its kind, have no etcd to run, and begin with `non_voting`.
 //! - A proposer withdraws if it has no quorum within 3 seconds, before or after its import, or if another proposer has a
 //!   more up-to-date log. The higher member id breaks ties.
 //! - A member takes back a provisional vote when it aborts, or when the proposer has been silent for 3 seconds.
 //! - A bound member is released only when the proposer responds to a poll sent after the vote, and no longer shows the
 //!   attempt. A response from etcd counts, because etcd starts only without the fence.
 //! - A member without a fence has no vote that can still succeed, so it may return to etcd. Its log is read again at the
-//!   next start. After a decision, the fence is lifted only once the file `member/snap` keeps etcd out.
+//!   next start. After a decision, the fence stays for good.
 //! - A proposer with a stale membership needs the vote of a member that has stored the change, and does not get it.
 //!   Learners count towards no majority and never propose.
 //!
@@ -51,11 +53,17 @@ pub struct Heard {
     pub on_etcd: BTreeSet<u64>,
     /// The attempts whose cluster lists this member as started, although it has a fresh restore.
     pub joined_before: BTreeSet<u64>,
+    /// The members that this one's etcd lists, while it runs.
+    pub listed: BTreeSet<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     Wait,
+    /// Start etcd.
+    Host,
+    /// Kill etcd, and read its log.
+    Switch,
     /// Bar etcd and propose this member's log. `is_first` unless a member with a better claim may be about to.
     Propose {
         is_first: bool,
@@ -78,6 +86,10 @@ pub enum Step {
 /// The stage of a member that is bound by nothing.
 pub fn free_stage(mode: TakeoverMode) -> Stage {
     if mode == TakeoverMode::Abort { Stage::Aborting } else { Stage::NonVoting }
+}
+
+pub fn has_other_voters(own: &Status) -> bool {
+    own.voters.iter().any(|voters| !voters.iter().eq([&own.member_id]))
 }
 
 /// Of two members that can propose, the one with the greater claim does.
@@ -121,13 +133,20 @@ pub fn is_stranger(own: &Status, other: &Status) -> bool {
 pub fn next(own: &Status, heard: &Heard, mode: TakeoverMode) -> Step {
     let mut decisions = heard.peers.iter().filter_map(|peer| peer.status.stage.decision());
     if let Some(step) = decisions.find_map(|decision| join(own, decision, heard, mode)) {
-        return step;
+        return if matches!(own.stage, Stage::Hosting { .. }) { Step::Switch } else { step };
     }
     let peers = heard.peers.iter().filter(|peer| !is_stranger(own, &peer.status));
     let fitting =
         peers.clone().map(|peer| &peer.status).filter(|it| check_origin(own, it.restored, mode).is_ok());
     let proposers = fitting.clone().filter(|other| matches!(other.stage, Stage::Proposing { .. }));
     match own.stage {
+        Stage::Hosting { is_ready: true } if are_others_ready(own, heard) => Step::Switch,
+        Stage::NonVoting if own.restored.is_some() && has_etcd_majority(own, heard) => match mode {
+            TakeoverMode::Asked => Step::Host,
+            _ => Step::Refuse(format!(
+                "the other members run etcd; add --{FLAG} to move the cluster to Etched"
+            )),
+        },
         Stage::NonVoting => {
             let is_needed = |proposer: &Status| proposer.voters.iter().any(|it| it.contains(&own.member_id));
             match proposers.filter(|it| is_needed(it) && may_endorse(own, it)).max_by_key(|it| claim(it)) {
@@ -164,8 +183,26 @@ pub fn next(own: &Status, heard: &Heard, mode: TakeoverMode) -> Step {
                 Step::Wait
             }
         }
-        Stage::Aborting | Stage::Done(_) => Step::Wait,
+        Stage::Hosting { .. } | Stage::Aborting | Stage::Done(_) => Step::Wait,
     }
+}
+
+fn are_others_ready(own: &Status, heard: &Heard) -> bool {
+    let is_ready = |other: &Status| match other.stage {
+        Stage::Hosting { is_ready: false } | Stage::Aborting => false,
+        // It is left from an earlier takeover, and has no vote in etcd either.
+        Stage::Done(_) => true,
+        _ => !is_stranger(own, other),
+    };
+    let has_agreed =
+        |id: &u64| heard.peers.iter().any(|it| it.status.member_id == *id && is_ready(&it.status));
+    heard.listed.iter().filter(|id| **id != own.member_id).all(has_agreed)
+}
+
+fn has_etcd_majority(own: &Status, heard: &Heard) -> bool {
+    let hosts = heard.peers.iter().filter(|peer| matches!(peer.status.stage, Stage::Hosting { .. }));
+    let ids = hosts.map(|peer| peer.status.member_id).chain(heard.on_etcd.iter().copied()).collect();
+    own.voters.last().is_some_and(|voters| is_majority(&ids, voters))
 }
 
 /// Only a voter of the new cluster can bring its state into it.
@@ -286,6 +323,29 @@ mod tests {
             next(&new, &peers([&provisional(&Status { stage: ENDORSING, ..long })]), ASKED),
             Step::Import
         );
+    }
+
+    #[test]
+    fn etcd_runs_until_every_member_is_ready() {
+        let hosting = |id, is_ready| status(id, (2, 9), THREE, Stage::Hosting { is_ready });
+        let step = |is_ready, third: Option<Stage>| {
+            let mut heard = Heard { listed: [1, 2, 3].into(), ..peers([&hosting(2, true)]) };
+            heard
+                .peers
+                .extend(third.map(|stage| Peer { status: status(3, (2, 9), THREE, stage), is_fresh: true }));
+            next(&hosting(1, is_ready), &heard, ASKED)
+        };
+        for third in [None, Some(Stage::Hosting { is_ready: false }), Some(Stage::Aborting)] {
+            assert_eq!(step(true, third), Step::Wait);
+        }
+        for third in [Stage::Hosting { is_ready: true }, Stage::NonVoting, PROPOSING] {
+            assert_eq!(
+                [step(false, Some(third.clone())), step(true, Some(third))],
+                [Step::Wait, Step::Switch]
+            );
+        }
+        let (_, [second, third]) = decided(None);
+        assert_eq!(next(&hosting(1, false), &peers([&second, &third]), ASKED), Step::Switch);
     }
 
     #[test]

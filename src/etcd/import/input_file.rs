@@ -1,6 +1,6 @@
 //! Files in the format of etcd's storage, which are only read.
 //!
-//! A running etcd reuses freed pages, but outside a compaction it only appends to the bucket of keys. The preflight check
+//! A running etcd reuses freed pages, but outside a compaction it only appends to the bucket of keys. A rehearsal
 //! therefore copies the other buckets and the path to the last key between two commits, and reads the rest from the file.
 
 use std::cell::{Cell, RefCell};

@@ -222,6 +222,11 @@ impl EtcdMember {
         self.end.term == 1
     }
 
+    /// The `Y` of the newest version 3.Y that the database records. `None` in a cluster that has not agreed on one yet.
+    pub fn minor_version(&self) -> Option<u64> {
+        self.database.versions.iter().map(|version| version.minor).max().filter(|minor| *minor > 0)
+    }
+
     /// Names what is not imported.
     pub fn left_behind(&self) -> Option<String> {
         let roles = &self.database.inert_roles[..self.database.inert_roles.len().min(NAMED_ROLES)];

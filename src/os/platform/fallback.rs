@@ -58,3 +58,6 @@ pub fn resolver_settings(_: &[u8]) -> io::Result<(ResolverConfig, ResolverOpts)>
     hickory_resolver::system_conf::read_system_conf()
         .map_err(|error| io::Error::other(format!("cannot read the system's DNS settings: {error}")))
 }
+
+/// The child outlives a process that is killed.
+pub fn end_with_this_thread(_: &mut std::process::Command) {}

@@ -103,6 +103,14 @@ impl<T> Sender<T> {
         Ok(())
     }
 
+    /// Replaces the value, even if there is no receiver.
+    pub fn send_replace(&self, value: T) {
+        self.send_if_modified(|old| {
+            *old = value;
+            true
+        });
+    }
+
     /// Changes the value in place and wakes all receivers if `modify` returns true.
     pub fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) -> bool {
         self.0.change(modify)

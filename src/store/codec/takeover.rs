@@ -56,6 +56,10 @@ pub struct Status {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Stage {
+    /// It runs etcd, so its log may be longer than it says. It is ready once it agrees to the switch.
+    Hosting {
+        is_ready: bool,
+    },
     /// It takes part in neither cluster, and is free to endorse a log.
     NonVoting,
     /// The same, but it endorses none.
@@ -82,6 +86,7 @@ impl Stage {
 
     pub fn name(&self) -> &'static str {
         match self {
+            Stage::Hosting { .. } => "hosting",
             Stage::NonVoting => "non_voting",
             Stage::Aborting => "aborting",
             Stage::Proposing { .. } => "proposing",

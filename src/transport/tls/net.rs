@@ -159,16 +159,6 @@ impl<R: Runtime> SecureListener<R> {
         self.encrypted.is_some()
     }
 
-    /// Whether it accepts plain connections.
-    pub(crate) fn is_plain(&self) -> bool {
-        self.is_plain
-    }
-
-    /// Waits for the next connection, and leaves any handshake to the caller.
-    pub(crate) async fn accept_unopened(&mut self) -> io::Result<<R::Net as Net>::Stream> {
-        self.listener.accept().await
-    }
-
     /// Replaces the socket by listeners that share its connections.
     pub fn share(
         self,

@@ -65,8 +65,8 @@ def check_export(lab: Lab, page: Page) -> None:
     cluster.start([lab.a])
     revision = lab.a.client.header("revision")
     lab.a.service.stop()
+    lab.a.run("mv /var/lib/etched /var/lib/etcd")
     lab.a.run(export)
-    lab.a.run("rm -r /var/lib/etched")
     member = "--name=a --initial-advertise-peer-urls=http://10.0.0.1:2380 --initial-cluster=a=http://10.0.0.1:2380"
     lab.a.run(f"etched util snapshot restore export.db --data-dir=/var/lib/etched --bump-revision=0 {member}")
     lab.a.service.start()

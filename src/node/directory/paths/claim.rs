@@ -45,6 +45,8 @@ impl<H: FileSystem> Claim<H> {
             Some(file) => Some(lock(host, file, top, "data-dir").await?),
             None => None,
         };
+        EtcdFiles::end_trial(&Layout::read(files, top), paths.wal_dir)
+            .map_err(|error| unusable(top, &error))?;
         let (etcd, layout) = (find_etcd(files, paths)?, Layout::read(files, top));
         let etcd_lock = etcd.as_ref().map(EtcdFiles::lock).transpose()?.flatten();
         let mut claim = Claim { created, layout, log: None, sync, lock_file, folder_locks, etcd, etcd_lock };
@@ -81,16 +83,16 @@ impl<H: FileSystem> Claim<H> {
         self.etcd.clone()
     }
 
+    /// The lock on etcd's database. It is empty while etcd runs.
+    pub(crate) fn etcd_lock(&mut self) -> &mut Option<H::Lock> {
+        &mut self.etcd_lock
+    }
+
     /// Moves etcd's files out of the way, after the decision. Returns the folder that has them now.
     pub(crate) fn set_aside(&mut self, etcd: &EtcdFiles<H>) -> io::Result<PathBuf> {
-        match etcd.keep() {
-            // Windows does not rename a folder that has an open file, and etcd is barred by now.
-            Err(error) if error.kind() == io::ErrorKind::PermissionDenied && self.etcd_lock.is_some() => {
-                self.etcd_lock = None;
-                etcd.keep()
-            }
-            kept => kept,
-        }
+        // Windows does not rename a folder that has an open file, and etcd is barred by now.
+        self.etcd_lock = None;
+        etcd.keep()
     }
 
     /// Ends the takeover. Nothing that it has written is removed again, even if the cluster refuses the member.
@@ -129,7 +131,8 @@ impl<H: FileSystem> DataDirectory for Claim<H> {
         {
             let inner =
                 NAMES.into_iter().rev().chain([owner::LOG_ID, etcd::BAR]).map(|name| member.join(name));
-            self.created.paths.extend(absent(files, inner.chain([log.join(owner::FILE)])));
+            let outer = [log.join(owner::FILE), top.join(etcd::BAR)];
+            self.created.paths.extend(absent(files, inner.chain(outer)));
             self.created.member = Some(NewMember { folder: member.clone(), log });
         }
         let failed = |error| unusable(top, &error);
@@ -138,9 +141,14 @@ impl<H: FileSystem> DataDirectory for Claim<H> {
             files.sync_name(member).map_err(failed)?;
         }
         let disk = files.host.disk(member, self.sync).map_err(failed)?;
-        etcd::bar(files, member).and_then(|()| self.layout.arrange()).map_err(failed)?;
-        if let Some(log) = &self.log {
-            log::attach(files, member, log).map_err(|error| unusable_log(log, &error))?;
+        // A takeover has its own bar, which stands for its unfinished work.
+        if self.etcd.is_none() {
+            etcd::bar_for_good(files, top, member).map_err(failed)?;
+        }
+        self.layout.arrange().map_err(failed)?;
+        match &self.log {
+            Some(log) => log::attach(files, member, log).map_err(|error| unusable_log(log, &error))?,
+            None => etcd::protect_log(files, &member.join(wal::DIRECTORY)).map_err(failed)?,
         }
         self.lock_file = None;
         Ok(disk)

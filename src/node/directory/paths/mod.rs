@@ -44,8 +44,9 @@ pub fn knows_its_cluster(host: &impl FileSystem, data_dir: &Path) -> bool {
     let layout = Layout::read(&files, data_dir);
     let identity = || files.read(&layout.root().join(IDENTITY)).unwrap_or_default();
     let has_etcd = || {
-        files.is_file(&layout.member.join(etcd::BAR).join(DATABASE))
+        files.is_file(&layout.member.join(etcd::SNAP).join(DATABASE))
             || takeover::is_barred(&files, &layout.member)
+                && files.is_dir(&layout.member.join(takeover::KEPT))
     };
     let knows =
         if layout.has_member() { !matches!(decode(&identity()), Ok(Format::One(_))) } else { has_etcd() };
@@ -61,7 +62,7 @@ pub fn is_unused(host: &impl FileSystem, data_dir: &Path) -> bool {
     let layout = Layout::read(&files, data_dir);
     let is_idle = |name: &str| match name {
         MEMBER => files.is_empty_folder(&layout.member),
-        _ => layout.is_linked(name) || ["fixtures", "lost+found", NEW_IDENTITY].contains(&name),
+        _ => layout.is_linked(name) || ["fixtures", "lost+found", NEW_IDENTITY, etcd::BAR].contains(&name),
     };
     files.list(data_dir, |name| !is_idle(name)).is_empty() && files.check_answers().is_ok()
 }
@@ -100,8 +101,9 @@ fn inspect<H: FileSystem>(
     paths: Paths<'_>,
 ) -> Result<(Layout<H>, Option<PathBuf>), String> {
     examine(files, paths.data_dir, |layout| {
-        let (snap, wal_dir) = (layout.top.join(etcd::BAR), paths.wal_dir);
+        let (snap, wal_dir) = (layout.top.join(etcd::SNAP), paths.wal_dir);
         if files.is_file(&snap) && files.exists(&layout.top.join(IDENTITY))
+            || etcd::is_barred_for_good(files, &layout.top)
             || files.is_file(&snap.join(DATABASE))
         {
             return Err(format!(
@@ -158,7 +160,7 @@ impl EtcdFolders {
     /// Where etcd keeps them in `data_dir`.
     pub fn usual(data_dir: &Path) -> Self {
         let member = data_dir.join(MEMBER);
-        EtcdFolders { snap: member.join(etcd::BAR), log: member.join(wal::DIRECTORY) }
+        EtcdFolders { snap: member.join(etcd::SNAP), log: member.join(wal::DIRECTORY) }
     }
 
     /// Where a takeover has set them aside, if it has.

@@ -1,5 +1,6 @@
 //! What Linux does not share with macOS.
 
+mod child;
 mod huge_pages;
 #[cfg(test)]
 mod memcmp;
@@ -12,6 +13,7 @@ mod profile;
 mod resolver;
 mod scheduler;
 
+pub use child::end_with_this_thread;
 pub use huge_pages::defer_huge_pages;
 pub use memory::memory;
 pub use notify::notify_service_manager;

@@ -2,7 +2,7 @@
 
 use std::io;
 use std::os::unix::process::CommandExt;
-use std::process::Command;
+use std::process::{Child, Command};
 use std::sync::OnceLock;
 
 use futures_util::{Stream, stream};
@@ -64,4 +64,11 @@ pub fn on_abort(last_words: fn()) {
 /// Aborts the process, after the function of [`on_abort`].
 pub fn abort() -> ! {
     std::process::abort()
+}
+
+/// Sends SIGTERM to a child that has not been waited for.
+pub fn terminate(child: &mut Child) {
+    // It may have ended.
+    let _ =
+        rustix::process::kill_process(rustix::process::Pid::from_child(child), rustix::process::Signal::TERM);
 }

@@ -38,3 +38,9 @@ pub fn abort() -> ! {
     }
     std::process::abort()
 }
+
+/// Windows has no signal for a single process.
+pub fn terminate(child: &mut std::process::Child) {
+    // It may have ended.
+    let _ = child.kill();
+}

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use etched::runtime::MachineMemory;
 use sim_check::{Checked, violation};
+use sim_member::etcd_program;
 use sim_workloads::cluster::flags::initial_cluster;
 use sim_workloads::cluster::{METRICS_PORT, PEER_PORT};
 use sim_world::{DiskFaults, Files, NodeId};
@@ -14,7 +15,8 @@ use tracing::subscriber::NoSubscriber;
 use super::etcd::store_after;
 use super::files::member_id;
 use super::hash::HASH_PATH;
-use super::machines::{ECHO, Machines};
+use super::machines::Machines;
+use super::server::ECHO;
 use super::{ABORT_FLAG, FLAG, TAKEOVER};
 use crate::disaster::console::{Mishap, in_folder};
 use crate::disaster::operator::{MISTAKE, Operator, RUNBOOK};
@@ -28,6 +30,9 @@ impl Operator {
         machines.stop(node).await;
         let directory = self.world.disk(node).synced_files();
         self.refuse_to_take_over(founders, &directory).await?;
+        etcd_program::install(None);
+        self.refuse_start_because("keep etcd's binary as etcd.orig", node, &directory).await?;
+        machines.install_etcd();
         machines.start_etcd(node).await;
         self.check_preflight(&machines, founders, &directory).await?;
         self.fail_rehearsals(&mut machines, founders, &directory).await?;
@@ -49,8 +54,7 @@ impl Operator {
         history: u64,
     ) -> Machines {
         self.reset_machines();
-        let mut machines = Machines::new(&self.world, &self.cluster, founders);
-        (machines.history, machines.random) = (history, self.world.stream("takeover", history));
+        let mut machines = Machines::new(&self.world, &self.cluster, founders, history);
         for node in running {
             self.cluster.set_flag(*node, "initial-cluster", &initial_cluster(&self.world, founders));
             self.cluster.set_flag(*node, FLAG, "true");
@@ -123,7 +127,7 @@ impl Operator {
     ) -> Checked {
         let voter = format!("voter \"{other}\" ({:x})", member_id(other));
         let sizes =
-            ["needs: 1 MB of memory and 196 MB of disk, for 3 MB of data", "about 2 s", "1 of 3 voters"];
+            ["needs: 1 MB of memory and 196 MB of disk, for 3 MB of data", "about 2 s", "etcd.orig can run"];
         self.preflight(directory, &sizes).await?;
         for (path, page, kind, finding) in [
             ("/version", r#"{"etcdserver":"3.3.27"}"#, "refused", "runs etcd \"3.3.27\""),
@@ -147,11 +151,11 @@ impl Operator {
         self.preflight(&Files::new(), &["refused: cannot read", "run this on etcd's machine"]).await
     }
 
-    /// What a rehearsal finds stops the preflight check and the first member. A member that has passed shows alarms.
+    /// What a rehearsal finds stops the preflight check and the first member. A member shows the health of its etcd.
     async fn fail_rehearsals(
         &self,
         machines: &mut Machines,
-        [node, other, third]: [NodeId; 3],
+        [node, _, third]: [NodeId; 3],
         directory: &Files,
     ) -> Checked {
         self.preflight(directory, &["ok: the import matches etcd's HashKV"]).await?;
@@ -166,53 +170,42 @@ impl Operator {
         self.cluster.set_flag(node, "quota-backend-bytes", "4096");
         if store_after(&machines.first, &machines.etcd.replicas[&node].log).has_alarm {
             machines.start_etched(node).await;
-            if !self.eventually(|| self.cluster.is_ready(node)).await {
+            self.eventually(|| self.cluster.is_ready(node)).await;
+            if !self.monitor(node, "/readyz/takeover").await.contains(" 200 ") {
                 violation!(TAKEOVER, "the quota must not stop {node} while etcd itself rejects writes");
             }
         } else {
             self.expect_unready(machines, node, "set --quota-backend-bytes to").await?;
         }
         self.cluster.unset_flag(node, "quota-backend-bytes");
-        let set_health =
-            |machines: &Machines, path, page| [other, third].map(|it| machines.set_page(it, path, page));
-        set_health(machines, "/health", Some(r#"{"health":"false"}"#));
-        set_health(machines, "/health?exclude=NOSPACE", Some(r#"{"health":"true"}"#));
+        machines.set_page(node, "/health?exclude=CORRUPT", Some("ALARM NOSPACE"));
         machines.start_etched(node).await;
         self.eventually(|| self.cluster.is_ready(node)).await;
-        for (path, part) in [
-            ("/health", r#""health":"false","reason":"ALARM NOSPACE""#),
-            ("/health?serializable=true", "ALARM NOSPACE"),
-            ("/health?exclude=NOSPACE", r#""health":"true""#),
-            ("/readyz", " 200 "),
-        ] {
-            let page = self.monitor(node, path).await;
-            if !page.contains(part) {
-                violation!(TAKEOVER, "{path} of {node} must have {part:?} during etcd's alarm: {page}");
-            }
-        }
-        set_health(machines, "/health", None);
+        let pages = [("/health?exclude=CORRUPT", true, "ALARM NOSPACE"), ("/readyz", true, "ok")];
+        self.check_pages(node, &pages).await?;
         machines.start_etcd(node).await;
         Ok(())
     }
 
+    /// The member says why, and its etcd serves all the same.
     async fn expect_unready(&self, machines: &mut Machines, node: NodeId, reason: &str) -> Checked {
         machines.start_etched(node).await;
         let mut page = String::new();
         for _ in 0..40 {
             self.world.sleep(Duration::from_millis(250)).await;
-            page = self.monitor(node, "/readyz").await;
+            page = self.monitor(node, "/readyz/takeover").await;
             if page.contains(reason) {
                 break;
             }
         }
-        let is_forwarding = self.cluster.is_ready(node) || self.ask(node, "once\n").await.contains(ECHO);
-        if is_forwarding || !page.contains(reason) || !page.contains(" 503 ") {
-            violation!(TAKEOVER, "{node} must not serve, because of {reason:?}: {page}");
+        if !self.ask(node, "once\n").await.contains(ECHO) || !page.contains(reason) || !page.contains(" 503 ")
+        {
+            violation!(TAKEOVER, "{node} must run etcd and not switch, because of {reason:?}: {page}");
         }
-        Ok(())
+        self.check_pages(node, &[("/readyz", true, "ok")]).await
     }
 
-    /// A replaced member is ready while etcd has a majority, and only then.
+    /// A majority of replaced members keeps running etcd, whether the last member runs etcd or nothing.
     async fn watch_waiting_member(
         &self,
         machines: &mut Machines,
@@ -227,51 +220,45 @@ impl Operator {
         machines.start_etched(replaced).await;
         self.eventually(|| self.cluster.is_ready(replaced)).await;
         let voter = |node: NodeId| format!("voter \"{node}\" ({:x})", member_id(node));
-        self.preflight(directory, &[&format!("ok: {} runs Etched, in stage non_voting", voter(replaced))])
+        self.preflight(directory, &[&format!("ok: {} runs Etched, in stage hosting", voter(replaced))])
             .await?;
-        self.check_pages(replaced, true).await?;
+        machines.start_etched(node).await;
+        self.world.sleep(Duration::from_secs(3)).await;
         machines.stop(third).await;
-        self.preflight(directory, &[&format!("refused: {} does not respond", voter(third))]).await?;
-        let read_log = || {
-            String::from_utf8_lossy(&self.world.disk(logs).edit(|tree| tree.read("log")).unwrap_or_default())
-                .into_owned()
-        };
-        let runs_etcd = format!("{}: etcd", node.address(PEER_PORT));
-        let has_logged = || {
-            let log = read_log();
-            let mut lines = log.lines().skip_while(|line| !line.contains("forwards client requests to etcd"));
-            lines.any(|line| line.contains("waits for a majority") && line.contains(&runs_etcd))
-        };
-        if !self.eventually(has_logged).await {
+        self.world.sleep(Duration::from_secs(11)).await;
+        let log = self.world.disk(logs).edit(|tree| tree.read("log")).unwrap_or_default();
+        let (log, absent) = (String::from_utf8_lossy(&log), format!("{}: ", third.address(PEER_PORT)));
+        let names_it = |line: &str| line.contains(&absent) && !line.contains(&format!("{absent}etcd"));
+        if log.matches("started etcd").count() != 1
+            || !log.lines().any(names_it)
+            || !machines.hosts_etcd(node)
+        {
             violation!(
                 TAKEOVER,
-                "{replaced} does not log that etcd has lost its majority: {:.900}",
-                read_log()
+                "{replaced} must keep running etcd, and say that {third} is missing: {log:.900}"
             );
         }
-        self.check_pages(replaced, false).await?;
+        let pages = [
+            ("/readyz/takeover", true, "until all members are ready"),
+            ("/livez", true, "ok"),
+            ("/health", true, "\"health\":\"true\""),
+            ("/metrics", true, "etcd_debugging_mvcc_keys_total"),
+            ("/takeover", true, "\"is_ready\":false"),
+        ];
+        self.check_pages(replaced, &pages).await?;
+        machines.start_etcd(node).await;
+        self.preflight(directory, &[&format!("refused: {} does not respond", voter(third))]).await?;
         self.reset_machines();
         Ok(())
     }
 
-    async fn monitor(&self, node: NodeId, path: &str) -> String {
+    pub(super) async fn monitor(&self, node: NodeId, path: &str) -> String {
         self.ask_at(node.address(METRICS_PORT), &format!("GET {path} HTTP/1.0\r\n\r\n")).await
     }
 
-    async fn check_pages(&self, node: NodeId, is_forwarding: bool) -> Checked {
-        let (health, forwarding) = (
-            format!("\"health\":\"{is_forwarding}\""),
-            format!("\netched_takeover_forwarding {}\n", u8::from(is_forwarding)),
-        );
-        for (path, is_ok, part) in [
-            ("/readyz", is_forwarding, "does not vote"),
-            ("/livez", true, "ok"),
-            ("/health", is_forwarding, &health),
-            ("/health?serializable=true", true, "\"health\":\"true\""),
-            ("/metrics", true, &forwarding),
-            ("/metrics", true, "\netched_takeover_etcd_barred 0\n"),
-            ("/takeover", true, "non_voting"),
-        ] {
+    /// For each path: whether it succeeds, and a part of its text.
+    async fn check_pages(&self, node: NodeId, pages: &[(&str, bool, &str)]) -> Checked {
+        for &(path, is_ok, part) in pages {
             let page = self.monitor(node, path).await;
             if (page.split(' ').nth(1) == Some("200")) != is_ok || !page.contains(part) {
                 violation!(TAKEOVER, "{path} of {node} must succeed ({is_ok}) and have {part:?}: {page}");
@@ -292,6 +279,12 @@ impl Operator {
         self.world.boot(node);
         self.eventually(|| self.world.disk(node).synced_files() == *directory).await;
         self.world.sleep(Duration::from_millis(500)).await;
+        let pages = [
+            ("/livez", true, "ok"),
+            ("/health", false, "does not vote"),
+            ("/health?serializable=true", true, ""),
+        ];
+        self.check_pages(node, &pages).await?;
         let page = self.monitor(node, "/readyz").await;
         self.world.power_cut(node);
         if self.world.disk(node).durable_files() != *directory || !page.contains("etcd can be started again")

@@ -7,6 +7,7 @@ mod hash;
 mod machines;
 mod mistakes;
 mod rollout;
+mod server;
 mod setbacks;
 mod store;
 
@@ -43,7 +44,7 @@ fn compare(expected: &Store, view: &View, whose: &str) -> Checked {
 impl Operator {
     pub async fn take_over_etcd(&mut self) -> Checked {
         let (all, size) = (self.cluster.members.clone(), self.pick(&[1, 3, 3, 3, 3, 3, 4, 5]));
-        let mut machines = Machines::new(&self.world, &self.cluster, &all[..size.min(all.len())]);
+        let mut machines = Machines::new(&self.world, &self.cluster, &all[..size.min(all.len())], 0);
         let log = match self.random.below(8) {
             _ if size == 1 => self.start_single(&mut machines).await?,
             0 => self.start_restored(&mut machines).await?,
@@ -70,7 +71,8 @@ impl Operator {
             }
             let kept = self.world.disk(*node).durable_files();
             if !kept.contains_key(&format!("member/etcd/{}", files::LAST_LOG_FILE))
-                || !kept.contains_key("member/snap")
+                || !kept.contains_key("member/.touch/README")
+                || kept.keys().any(|path| path.starts_with("member/snap"))
             {
                 violation!(TAKEOVER, "{node} has lost etcd's files or its fence: {:?}", kept.keys());
             }
@@ -96,24 +98,28 @@ impl Operator {
         Ok(store.raised_to(revision))
     }
 
+    /// Whether `node` serves as a member of the new cluster.
+    fn has_switched(&self, node: NodeId) -> bool {
+        self.cluster.is_ready(node)
+            && self.cluster.node(node).is_some_and(|open| {
+                open.inspect().members().iter().any(|it| it.id == member_id(node) && it.directory != 0)
+            })
+    }
+
     /// Restarts members until all of `nodes` serve.
     async fn await_service(
         &self,
         machines: &mut Machines,
         nodes: impl Fn(&Machines) -> Vec<NodeId>,
     ) -> Checked {
-        let serves = |node: &NodeId| {
-            self.cluster.is_ready(*node)
-                && self.cluster.node(*node).is_some_and(|open| {
-                    open.inspect().members().iter().any(|it| it.id == member_id(*node) && it.directory != 0)
-                })
-        };
+        let serves = |node: &NodeId| self.has_switched(*node);
         for _ in 0..60 {
             for node in machines.written.clone() {
                 if !self.world.is_alive(node) {
                     machines.start_etched(node).await;
                 }
             }
+            machines.run_etcd(10, u64::MAX);
             self.world.sleep(Duration::from_millis(500)).await;
             machines.check_one_system()?;
             if nodes(machines).iter().all(serves) {

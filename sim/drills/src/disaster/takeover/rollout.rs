@@ -10,7 +10,8 @@ use sim_world::{Cause, DiskFaults, NodeId};
 
 use super::etcd::{Entry, members_after};
 use super::files::member_id;
-use super::machines::{ECHO, Machines};
+use super::machines::Machines;
+use super::server::ECHO;
 use super::{ABORT_FLAG, FLAG, STAGED, TAKEOVER};
 use crate::disaster::console::in_folder;
 use crate::disaster::operator::Operator;
@@ -51,8 +52,10 @@ impl Machines {
 
     /// Members in the middle of the switch.
     fn undecided(&self) -> Vec<NodeId> {
-        let is_undecided =
-            |node: &NodeId| self.is_barred(*node) && !self.record(*node)["stage"]["done"].is_object();
+        let is_undecided = |node: &NodeId| {
+            (self.is_barred(*node) || self.has_ended_etcd(*node))
+                && !self.record(*node)["stage"]["done"].is_object()
+        };
         self.written.iter().copied().filter(is_undecided).collect()
     }
 }
@@ -85,6 +88,9 @@ impl Operator {
             self.world.disk(*node).set_faults(DiskFaults { sync, ..DiskFaults::default() });
         }
         for _ in 0..150 {
+            if machines.chosen().is_none() && machines.undecided().is_empty() && self.random.below(6) == 0 {
+                self.replace_the_rest(machines, changes_in).await;
+            }
             self.disturb(machines).await;
             machines.run_etcd(self.random.below(30), changes_in);
             self.wait_for_the_switch(machines).await;
@@ -107,35 +113,54 @@ impl Operator {
         if !self.eventually(|| self.cluster.is_ready(node)).await
             || self.ask(node, "once\n").await != format!("{ECHO}once\n")
         {
-            violation!(TAKEOVER, "{node} does not pass its clients on to etcd");
+            violation!(TAKEOVER, "{node} does not run etcd for its clients");
         }
-        let metrics = self.ask(node, "GET /metrics HTTP/1.0\r\n\r\n").await;
+        let status = self.monitor(node, "/takeover").await;
         let mut files = self.world.disk(node).synced_files();
         if !files.contains_key(&format!("{STAGED}checkpoint/incoming")) {
             violation!(TAKEOVER, "{node} is ready without the tables of its rehearsal: {:?}", files.keys());
         }
         files.retain(|path, _| !path.starts_with(STAGED));
-        if !metrics.contains("\netched_takeover_non_voting 1\n") || files != directory {
+        if !status.contains("hosting") || files != directory {
             violation!(
                 TAKEOVER,
-                "{node} has changed etcd's files, or does not say that it has no vote: {metrics}"
+                "{node} has changed etcd's files, or does not say that it runs etcd: {status}"
             );
         }
         machines.start_etcd(node).await;
         let command = format!("preflight --data-dir={}", self.console.path("etcd"));
-        if founders.len().is_multiple_of(2) {
-            return self.refuse("an even number of voters", &command, &in_folder("etcd", &directory)).await;
-        }
-        self.succeed(&command, &in_folder("etcd", &directory)).await?.expect("tolerates no failure")
+        self.succeed(&command, &in_folder("etcd", &directory)).await?.expect("can run until the switch")
     }
 
-    /// Waits for a while, but no longer than until a member has barred etcd or written a record.
+    /// Replaces the members that do not run Etched, and waits for a while, but no longer than until the switch begins.
+    async fn replace_the_rest(&mut self, machines: &mut Machines, changes_in: u64) {
+        self.heal();
+        for node in machines.etcd.replicas.keys().copied().collect::<Vec<_>>() {
+            if !machines.hosts_etcd(node) {
+                self.cluster.unset_flag(node, ABORT_FLAG);
+                machines.start_etched(node).await;
+            }
+        }
+        for step in 0..300 {
+            self.world.sleep(Duration::from_millis(10)).await;
+            if machines.written.iter().any(|node| machines.has_ended_etcd(*node)) {
+                return;
+            }
+            if step % 10 == 0 {
+                machines.run_etcd(3, changes_in.saturating_mul(10));
+            }
+        }
+    }
+
+    /// Waits for a while, but no longer than until a member has ended or barred etcd, or has written a record.
     async fn wait_for_the_switch(&mut self, machines: &Machines) {
         let stages = || {
             machines
                 .written
                 .iter()
-                .map(|node| (machines.is_barred(*node), machines.record(*node)))
+                .map(|node| {
+                    (machines.is_barred(*node), machines.has_ended_etcd(*node), machines.record(*node))
+                })
                 .collect::<Vec<_>>()
         };
         let (before, end_ns) = (stages(), self.world.now_ns() + self.random.log_uniform(5, 800) * 1_000_000);

@@ -43,13 +43,13 @@ impl Operator {
         nodes
     }
 
-    /// Replaces a majority, and returns the proposer at some moment of the switch.
+    /// Replaces all members, and returns the proposer at some moment of the switch.
     async fn begin_switch(
         &mut self,
         machines: &mut Machines,
         founders: &[NodeId],
     ) -> Result<NodeId, Violation> {
-        for node in &self.shuffled(founders)[..=founders.len() / 2] {
+        for node in &self.shuffled(founders) {
             machines.run_etcd(self.random.between(20, 80), u64::MAX);
             machines.start_etched(*node).await;
         }
@@ -68,7 +68,7 @@ impl Operator {
             };
             return Ok(*founders.iter().find(names).expect("a founder proposes"));
         }
-        violation!(TAKEOVER, "a majority runs Etched, but the switch does not reach step {goal}");
+        violation!(TAKEOVER, "all members run Etched, but the switch does not reach step {goal}");
     }
 
     /// The members that serve have the chosen log, and no other was chosen.
@@ -80,7 +80,7 @@ impl Operator {
         })
     }
 
-    /// The others finish by themselves unless they are bound. Otherwise one command does.
+    /// The others finish or run etcd again by themselves, unless they are bound. Otherwise one command does.
     async fn lose_proposer(&mut self, founders: &[NodeId]) -> Checked {
         let mut machines = self.start_etcd_anew(founders).await;
         let proposer = self.begin_switch(&mut machines, founders).await?;
@@ -88,29 +88,33 @@ impl Operator {
         self.world.sleep(Duration::from_millis(500)).await;
         let others: Vec<NodeId> = founders.iter().copied().filter(|node| *node != proposer).collect();
         let is_bound = others.iter().any(|node| progress(&machines.record(*node)) > 1);
-        for node in machines.etcd.running() {
-            machines.start_etched(node).await;
-        }
-        let are_ready = self.eventually(|| others.iter().all(|node| self.cluster.is_ready(*node))).await;
+        let serve = || {
+            others.iter().all(|node| self.has_switched(*node))
+                || 2 * others.iter().filter(|node| machines.hosts_etcd(**node)).count() > founders.len()
+        };
+        let are_ready = self.eventually(serve).await;
         if !are_ready && !is_bound {
             violation!(TAKEOVER, "the others wait for {proposer}, which was lost before it could decide");
         }
         if !are_ready {
-            self.migrate_survivors(&machines, &others).await?;
+            self.migrate_survivors(&mut machines, &others).await?;
         }
         // It may not be lost after all.
         self.await_service(&mut machines, |_| founders.to_vec()).await?;
         self.check_chosen(&machines)
     }
 
-    async fn migrate_survivors(&mut self, machines: &Machines, nodes: &[NodeId]) -> Checked {
+    async fn migrate_survivors(&mut self, machines: &mut Machines, nodes: &[NodeId]) -> Checked {
         let holder = nodes
             .iter()
             .find(|node| self.cluster.node(**node).is_some_and(|it| !it.inspect().members().is_empty()));
         if let Some(holder) = holder {
             self.check_doubts(machines, *holder, nodes).await?;
         }
-        nodes.iter().for_each(|node| self.world.power_cut(*node));
+        for node in nodes {
+            machines.stop(*node).await;
+            self.world.power_cut(*node);
+        }
         let directory = |node: &NodeId| in_folder(node, &self.world.disk(*node).durable_files());
         let files: Files = nodes.iter().flat_map(directory).collect();
         let paths: Vec<String> = self.shuffled(nodes).iter().map(|node| self.console.path(node)).collect();
@@ -158,11 +162,10 @@ impl Operator {
     async fn abort_in_any_order(&mut self, founders: &[NodeId]) -> Result<Machines, Violation> {
         let mut machines = self.start_etcd_anew(founders).await;
         self.begin_switch(&mut machines, founders).await?;
-        let replaced: Vec<NodeId> = founders.iter().copied().filter(|it| !machines.runs_etcd(*it)).collect();
         if self.random.below(4) > 0 {
-            replaced.iter().for_each(|node| self.world.kill(*node));
+            founders.iter().for_each(|node| self.world.kill(*node));
         }
-        let order = self.shuffled(&replaced);
+        let order = self.shuffled(founders);
         // An endorser that comes before its proposer needs a second turn.
         for node in order.iter().chain(&order) {
             if !machines.runs_etcd(*node) {
@@ -173,7 +176,7 @@ impl Operator {
                 machines.run_etcd(20, u64::MAX);
             }
         }
-        let barred: Vec<&NodeId> = replaced.iter().filter(|node| !machines.runs_etcd(**node)).collect();
+        let barred: Vec<&NodeId> = founders.iter().filter(|node| !machines.runs_etcd(**node)).collect();
         if machines.chosen().is_none() && !barred.is_empty() {
             violation!(TAKEOVER, "after an abort in the order {order:?}, etcd cannot start on {barred:?}");
         }

@@ -106,7 +106,13 @@ impl Site {
                 violation!(RUNBOOK, "{top}/{name} leads to {outer:?}, which is not in member/");
             }
         }
-        if self.run.world.disk(node).edit(|tree| tree.find_file(&format!("{top}/member/snap"))).is_err() {
+        if self
+            .run
+            .world
+            .disk(node)
+            .edit(|tree| tree.find(&format!("{top}/.touch")).and(tree.find(&format!("{top}/member/.touch"))))
+            .is_err()
+        {
             violation!(RUNBOOK, "nothing keeps etcd from starting in {top}");
         }
         match self.cluster.flag(node, "wal-dir") {
