@@ -102,7 +102,7 @@ pub const MAX_LEVEL: u32 = SAFEGUARDS_LEVEL;
 pub const SCRUB_INTERVAL_MS: u64 = if cfg!(mutants) { 3000 } else { USUAL_SCRUB_INTERVAL_MS };
 pub(crate) const USUAL_SCRUB_INTERVAL_MS: u64 = 600_000;
 /// Version reported to clients (etcd:CC1).
-pub const ETCD_VERSION: &str = "3.7.1";
+pub const ETCD_VERSION: &str = "3.7.5";
 /// Default interval between checks whether a downgrade is complete (`--downgrade-check-time`).
 pub const DOWNGRADE_CHECK_MS: u64 = 5000;
 /// Version of etcd's storage format in snapshot files (etcd:MA11).

@@ -21,7 +21,7 @@ fn the_peer_port_tells_members_and_version() {
     let folder = TempDir::new("peer-pages");
     let member = Member::start(&folder.path("data"), &["--name=alone"]);
     assert!(http(member.peer_address, "GET /members", "").contains(r#""name":"alone""#));
-    assert!(http(member.peer_address, "GET /version", "").contains(r#""etcdserver":"3.7.1""#));
+    assert!(http(member.peer_address, "GET /version", "").contains(r#""etcdserver":"3.7.5""#));
     assert!(http(member.peer_address, "GET /other", "").starts_with("HTTP/1.1 404"));
 }
 

@@ -17,7 +17,7 @@ fn health_and_version() {
         assert!(response.starts_with("HTTP/1.1 200 OK\r\n"), "{response}");
         assert!(response.ends_with("\r\n\r\n{\"health\":\"true\",\"reason\":\"\"}"), "{response}");
         let response = http1(&member.address, "GET /version").await;
-        let version = "{\"etcdserver\":\"3.7.1\",\"etcdcluster\":\"3.7.0\",\"storage\":\"3.7.0\"}";
+        let version = "{\"etcdserver\":\"3.7.5\",\"etcdcluster\":\"3.7.0\",\"storage\":\"3.7.0\"}";
         assert!(response.ends_with(version), "{response}");
         let response = http1(&member.address, "POST /health").await;
         assert!(response.starts_with("HTTP/1.1 405 ") && response.contains("allow: GET"), "{response}");

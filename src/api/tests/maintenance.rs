@@ -13,7 +13,7 @@ fn status_and_hash() {
         member.kv().await.put(put("a", "1")).await.expect("a put");
         let mut maintenance = MaintenanceClient::new(member.channel().await);
         let status = maintenance.status(pb::StatusRequest {}).await.expect("a status").into_inner();
-        assert_eq!((status.version.as_str(), status.leader), ("3.7.1", member.node.member_id()));
+        assert_eq!((status.version.as_str(), status.leader), ("3.7.5", member.node.member_id()));
         assert!(status.errors.is_empty() && status.raft_applied_index > 0 && status.db_size > 0);
         let hash = |revision| pb::HashKvRequest { revision };
         let response = maintenance.hash_kv(hash(0)).await.expect("a hash").into_inner();

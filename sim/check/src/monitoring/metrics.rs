@@ -69,7 +69,7 @@ fn of_process(truth: &Truth) -> Vec<Bound> {
     let between = |series: &str, least: u64, most: u64| (series.to_owned(), least as f64..=most as f64);
     let mut bounds = vec![
         exactly(&format!("etcd_server_id{{server_id=\"{:x}\"}}", after.id), 1),
-        exactly("etcd_server_version{server_version=\"3.7.1\"}", 1),
+        exactly("etcd_server_version{server_version=\"3.7.5\"}", 1),
         exactly("etcd_server_leader_changes_seen_total", after.leader_changes as f64),
         between("etcd_debugging_lease_granted_total", before.granted_leases, after.granted_leases),
         between("etcd_debugging_lease_renewed_total", before.renewed_leases, after.renewed_leases),

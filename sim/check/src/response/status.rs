@@ -6,7 +6,7 @@ use etched_proto::etcdserverpb as pb;
 use super::header::{Headers, Recipient};
 use crate::violation::{Checked, violation};
 
-const VERSION: &str = "3.7.1";
+const VERSION: &str = "3.7.5";
 const STORAGE_VERSION: &str = "3.7.0";
 /// The target of a downgrade.
 const OLDER_VERSION: &str = "3.6.0";

@@ -44,7 +44,7 @@ pub async fn paths(it: &mut Examiner) -> Checked {
         }
     }
     let reply = it.fetch(version, get("/version")).await?;
-    let expected = r#"{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}"#;
+    let expected = r#"{"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"}"#;
     it.expect("/version", (reply.header("content-type"), reply.text()), ("application/json", expected))
 }
 
