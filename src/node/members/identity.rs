@@ -64,7 +64,6 @@ pub(in crate::node) async fn existing(disk: &impl Disk) -> Result<Identity, Open
     let identity = read(disk).await?.ok_or_else(|| Damage::of(disk.display()).no_identity())?;
     tracing::info!(
         member_id = format!("{:x}", identity.member_id),
-        cluster_id = format!("{:x}", identity.cluster_id),
         "the data directory is already initialized; the --initial-* flags are ignored"
     );
     Ok(identity)
