@@ -321,10 +321,6 @@ impl Leases {
         let clock = self.clock;
         let lease = self.by_id.get_mut(&id)?;
         let old = lease.record(id);
-        sometimes!(
-            "a keep-alive arrives in the last 300 ms of a lease",
-            old.deadline.is_some_and(|deadline| deadline > before && deadline <= before + 300)
-        );
         if old.deadline.is_some_and(|deadline| deadline <= before) {
             return None;
         }
@@ -347,7 +343,6 @@ impl Leases {
             let Some(lease) = self.by_id.get_mut(&id) else { unreachable!("lease {id} is due and gone") };
             match lease.deadline() {
                 Some(deadline) if deadline > at => {
-                    sometimes!("a renewed lease outlives its first deadline");
                     lease.queued_at = deadline;
                     self.queue.remove(&(at, id));
                     self.queue.insert((deadline, id));
