@@ -1,6 +1,7 @@
 //! The program from the command line to the end of the process.
 
 use std::io::{self, Write};
+use std::path::Path;
 use std::process::ExitCode;
 
 use futures_util::Stream;
@@ -25,6 +26,10 @@ pub fn main() -> ExitCode {
     // Invalid UTF-8 is replaced, so that the error for it can be printed.
     let text = |raw: std::ffi::OsString| raw.to_string_lossy().into_owned();
     let arguments: Vec<String> = std::env::args_os().skip(1).map(text).collect();
+    let program = std::env::args_os().next().unwrap_or_default();
+    if Path::new(&program).file_stem().is_some_and(|name| name == "etcdutl") {
+        return util::run_etcdutl(&arguments);
+    }
     if let Some(("util", rest)) = arguments.split_first().map(|(first, rest)| (first.as_str(), rest)) {
         return util::run(rest);
     }

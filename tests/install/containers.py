@@ -56,9 +56,11 @@ def check_image(image: str) -> None:
     eventually("a healthy member", lambda: "true" in etcdctl("alone", "endpoint", "health", "--write-out=json"))
     bundle = subprocess.check_output(["podman", "cp", "alone:/etc/ssl/certs/ca-certificates.crt", "-"])
     assert b"BEGIN CERTIFICATE" in bundle
+    etcdctl("alone", "snapshot", "save", "/tmp/backup.db")
+    run("podman", "exec", "alone", "etcdutl", "snapshot", "restore", "/tmp/backup.db", "--data-dir=/tmp/restored")
     run("podman", "stop", "alone")
     assert run("podman", "wait", "alone").strip() == "0"
-    passed("the image runs as etcd's does, serves a probe that execs etcdctl, and has a CA bundle")
+    passed("the image runs as etcd's does, serves a probe that execs etcdctl, and has etcdutl and a CA bundle")
 
 
 def check_compose(work: Path, image: str) -> None:

@@ -3,6 +3,7 @@
 
 mod advice;
 mod damage;
+mod etcdutl;
 mod from_etcd;
 mod layout;
 mod members;

@@ -7,6 +7,7 @@ mod client;
 mod commands;
 mod du;
 mod etcd_sources;
+mod etcdutl;
 mod export;
 mod flags;
 mod host;
@@ -89,17 +90,29 @@ impl<W: Write> Lines<W> {
 #[cfg_attr(mutants, inline)]
 pub(super) fn run(arguments: &[String]) -> ExitCode {
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    // Each table of a checkpoint stays open. A limit that remains too low is reported by the open that fails.
-    let _ = raise_open_file_limit();
-    keep_owners();
-    let (code, error) = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-        Ok(runtime) => runtime.block_on(run_util(&OsHost, &arguments, BufWriter::new(io::stdout()))),
-        Err(error) => (1, Some(format!("cannot start the async runtime: {error}"))),
-    };
+    let (code, error) = run_here(&arguments, &mut io::stdout());
     if let Some(error) = error {
         let _ = writeln!(io::stderr(), "etched util: {error}");
     }
     ExitCode::from(code)
+}
+
+/// Runs `etcdutl ...` with the arguments after its name.
+#[cfg_attr(mutants, inline)]
+pub(super) fn run_etcdutl(arguments: &[String]) -> ExitCode {
+    etcdutl::run(arguments, run_here)
+}
+
+/// [`run_util`] on this machine.
+#[cfg_attr(mutants, inline)]
+fn run_here(arguments: &[&str], out: &mut dyn Write) -> (u8, Option<String>) {
+    // Each table of a checkpoint stays open. A limit that remains too low is reported by the open that fails.
+    let _ = raise_open_file_limit();
+    keep_owners();
+    match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+        Ok(runtime) => runtime.block_on(run_util(&OsHost, arguments, BufWriter::new(out))),
+        Err(error) => (1, Some(format!("cannot start the async runtime: {error}"))),
+    }
 }
 
 /// Runs a command on `host` and prints to `out`. Returns the exit code, and the message for standard error.
