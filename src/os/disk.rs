@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use super::io_threads::IoThreads;
 use super::platform::{self, RawFile};
 use super::{gradual_removal, owner};
-use crate::runtime::{BlockFile, Disk, File, OpenMode, lock};
+use crate::runtime::{BlockFile, Departure, Disk, File, OpenMode, lock};
 
 /// Zeros written ahead of the data in an allocated file, see [`OpenFile::write`].
 const ZEROS_BYTES: usize = 1024 * 1024;
@@ -311,6 +311,25 @@ impl Disk for OsDisk {
     async fn remove_gradually(&self, path: &str) -> io::Result<()> {
         let path = self.path(path)?;
         self.run(move || gradual_removal::remove(&path)).await
+    }
+
+    /// One job, so that the name is missing only between two system calls.
+    async fn vacate(&self, path: &str, departure: Departure<'_>) -> io::Result<()> {
+        let (path, is_gradual) = (self.path(path)?, departure == Departure::RemoveGradually);
+        let target = if let Departure::Rename(to) = departure { Some(self.path(to)?) } else { None };
+        self.run(move || {
+            // Freeing a file takes long, and must wait until its name is back.
+            let freed = open(target.as_ref().unwrap_or(&path), OpenMode::Read);
+            match target {
+                Some(target) => std::fs::rename(&path, target)?,
+                None if is_gradual => gradual_removal::remove(&path)?,
+                None => std::fs::remove_file(&path)?,
+            }
+            drop(open(&path, OpenMode::CreateNew));
+            drop(freed);
+            Ok(())
+        })
+        .await
     }
 
     async fn create_dir(&self, path: &str) -> io::Result<()> {

@@ -38,6 +38,8 @@ use crate::types::limits;
 const SYNCS_PER_ELECTION: u64 = 6;
 /// Maximum time for openraft to end. A state machine that waits for space on the disk does not end.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum time for removing placeholders. The next start removes the rest.
+const TIDYING_TIMEOUT: Duration = Duration::from_millis(500);
 /// Payload bytes applied after which a checkpoint is due, unless this part of the memory is less. Twice as much can be
 /// unsaved.
 const CHECKPOINT_BYTES: u64 = 16 << 20;
@@ -225,6 +227,8 @@ impl<R: Runtime> Consensus<R> {
         member.forwarded_proposals.close();
         member.peers.close();
         let _ = member.wal.flush().await;
+        // To 0.1.4, an empty segment is damage that it has to repair.
+        timeout::<R, _>(TIDYING_TIMEOUT, member.store.remove_placeholders()).await;
     }
 }
 

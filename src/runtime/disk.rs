@@ -25,6 +25,28 @@ pub enum OpenMode {
     CreateNew,
 }
 
+/// How a file leaves its name in [`Disk::vacate`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Departure<'a> {
+    /// As in [`Disk::rename`], to this path.
+    Rename(&'a str),
+    /// As in [`Disk::remove`].
+    Remove,
+    /// As in [`Disk::remove_gradually`].
+    RemoveGradually,
+}
+
+impl Departure<'_> {
+    /// Renames or removes the file `path`, and leaves nothing in its place.
+    pub(crate) async fn carry_out(self, disk: &impl Disk, path: &str) -> io::Result<()> {
+        match self {
+            Departure::Rename(to) => disk.rename(path, to).await,
+            Departure::Remove => disk.remove(path).await,
+            Departure::RemoveGradually => disk.remove_gradually(path).await,
+        }
+    }
+}
+
 /// An open file with asynchronous operations.
 #[expect(clippy::len_without_is_empty, reason = "the length is asked of the disk and may fail")]
 pub trait File: Clone + Send + Sync + 'static {
@@ -142,6 +164,15 @@ pub trait Disk: Clone + Send + Sync + 'static {
     /// still open may see it shrink.
     fn remove_gradually(&self, path: &str) -> impl Future<Output = io::Result<()>> + Send {
         self.remove(path)
+    }
+    /// Renames or removes a file, and at once creates an empty one under its name if it can. A crash may keep the first
+    /// step alone.
+    fn vacate(&self, path: &str, departure: Departure<'_>) -> impl Future<Output = io::Result<()>> + Send {
+        async move {
+            departure.carry_out(self, path).await?;
+            let _ = self.open(path, OpenMode::CreateNew).await;
+            Ok(())
+        }
     }
     /// Creates a folder and its parents if they are missing.
     fn create_dir(&self, path: &str) -> impl Future<Output = io::Result<()>> + Send;

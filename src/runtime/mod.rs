@@ -41,7 +41,7 @@ pub use catch::{catch, is_caught};
 pub use clock::{Instant, WallTime};
 #[cfg(not(threads))]
 pub(crate) use connection_errors::ConnectionErrors;
-pub use disk::{BlockFile, Disk, File, OpenMode, Overlay, is_disk_full, replace_file};
+pub use disk::{BlockFile, Departure, Disk, File, OpenMode, Overlay, is_disk_full, replace_file};
 pub(crate) use disk::{MIN_VOLUME_BYTES, fit_to_volume, is_refusal, is_unopened, names_in};
 pub use file_system::{FileKind, FileStatus, FileSystem};
 pub use lock::lock;

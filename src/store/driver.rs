@@ -42,6 +42,7 @@ impl<R: Runtime> Store<R> {
 
     /// Lets the other jobs run besides saves, which the replay of a long log needs.
     pub fn end_replay(&self) {
+        self.placeholders.iter().for_each(|folder| folder.begin());
         self.step(Event::Started);
     }
 
@@ -117,10 +118,15 @@ impl<R: Runtime> Store<R> {
             Job::Sweep => self.sweep().await,
             Job::Remove => self.remove_all_compacted(removal).await,
             Job::Scrub => self.scrub().await,
+            Job::Tidy => {
+                self.remove_placeholders().await;
+                Event::Tidied
+            }
         };
         let gone = lock(&self.control).callers.extract_if(.., |_, it| it.is_closed()).collect::<Vec<_>>();
         gone.into_iter().for_each(|(caller, _)| self.step(Event::Cancelled(caller)));
         self.step(ended);
+        self.step(Event::PlaceholdersCounted(self.placeholder_count()));
     }
 }
 
@@ -157,6 +163,7 @@ impl<R: Runtime> Driver<R> {
             Job::ListTables | Job::Rewrite { .. } | Job::Sweep => "rewrites",
             Job::Remove => "removal",
             Job::Scrub => "scrub",
+            Job::Tidy => "placeholders",
         };
         self.tasks.insert(name, R::spawn(name, self.store.clone().run_job(job, self.removal)));
     }

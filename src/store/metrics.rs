@@ -42,6 +42,7 @@ impl<R: Runtime> Store<R> {
         let (entries, due) = self.ask(|it| (it.saves().unsaved.entries, it.saves().limits.entries));
         gauges.add("checkpoint.unsaved_entries", size(entries)).idle_limit(size(due));
         gauges.add("checkpoint.removal_runs", usize::from(self.is_removing()));
+        gauges.add("checkpoint.placeholders", self.placeholder_count());
         self.values.cache().gauges(gauges);
         self.activity.garbage.gauges(gauges);
         self.freer.gauges(gauges);

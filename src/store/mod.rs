@@ -10,6 +10,7 @@
 //! - `save`, `rewrite`, `removal`, `scrub`: the jobs
 //! - `apply`, `install`: what Raft's own task does with committed entries and with snapshots. It asks the schedule
 //!   directly, so a write passes through no further task.
+//! - `placeholders`: the names of files that are gone
 //! - `sink`, `applied_index`: how others learn of the results
 //! - `values`: reads of saved values. Readers use it, views and holds without the schedule.
 
@@ -27,6 +28,7 @@ mod metrics;
 #[cfg(mutants)]
 #[path = "../mutants/store.rs"]
 mod mutants;
+mod placeholders;
 mod removal;
 mod rewrite;
 mod save;
@@ -52,6 +54,7 @@ use driver::Control;
 use freer::Freer;
 pub(crate) use inbox::Inbox;
 use metrics::Metrics;
+use placeholders::Placeholders;
 pub use removal::RemovalPace;
 use schedule::{Apply, MEMORY_PATIENCE, Schedule};
 pub(crate) use schedule::{CheckpointLimits, Urgency};
@@ -87,6 +90,8 @@ pub(crate) struct Store<R: Runtime> {
     v2_sink: Option<Arc<dyn V2Sink>>,
     cluster: Arc<dyn Cluster>,
     wal: Wal<R>,
+    /// Those of the log and of the checkpoint.
+    placeholders: [Arc<Placeholders<R::Disk>>; 2],
     freer: Freer,
     metrics: Metrics,
     /// The last applied index. Invariant: the sink has received a view that holds it.
@@ -175,6 +180,7 @@ impl<R: Runtime> Store<R> {
             driver_wakes: Notify::new(),
             apply_resumes: Notify::new(),
             values: Arc::new(Values::new(activity.clone(), tables.cache(), cluster.clone())),
+            placeholders: [wal.placeholders(), tables.placeholders()],
             tables: tokio::sync::Mutex::new(tables),
             inbox: Arc::new(tokio::sync::Mutex::new(Inbox::new(incoming))),
             activity,
@@ -252,6 +258,18 @@ impl<R: Runtime> Store<R> {
     /// Whether a save would let tables shrink.
     pub fn has_unsaved_removals(&self) -> bool {
         self.ask(Schedule::has_unsaved_removals)
+    }
+
+    /// The number of empty files that are waiting for their removal.
+    pub fn placeholder_count(&self) -> usize {
+        self.placeholders.iter().map(|folder| folder.count()).sum()
+    }
+
+    /// Removes them.
+    pub async fn remove_placeholders(&self) {
+        for folder in &self.placeholders {
+            folder.remove_all().await;
+        }
     }
 
     /// The payload bytes that stay in memory, because the disk is full.

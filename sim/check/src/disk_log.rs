@@ -184,10 +184,12 @@ impl DiskLog {
 }
 
 /// The paths of the log's segments, in order. Those before a gap were purged, and a power cut has brought them back.
+/// An empty file is a placeholder, and counts as a gap.
 pub fn segments(directory: &BTreeMap<String, Vec<u8>>) -> Vec<&String> {
     let generation =
         |path: &String| u64::from_str_radix(path.strip_prefix("member/wal/")?.strip_suffix(".log")?, 16).ok();
-    let all: Vec<&String> = directory.keys().filter(|path| generation(path).is_some()).collect();
+    let all: Vec<&String> =
+        directory.keys().filter(|path| generation(path).is_some() && !directory[*path].is_empty()).collect();
     let mut runs = all.chunk_by(|older, newer| generation(older).map(|it| it + 1) == generation(newer));
     runs.next_back().unwrap_or_default().to_vec()
 }

@@ -1,15 +1,16 @@
 //! The schedule of a member's storage, with modelled jobs that end late, fail, and overtake each other.
 //!
 //! No two jobs conflict, the log is never purged beyond the checkpoint, unsaved entries stay within their limit, and
-//! every answer is true. Once the faults end, all entries are applied and saved, every caller is answered, and no
-//! garbage or damage is left.
+//! every answer is true. Placeholders go only when they are many or old. Once the faults end, all entries are applied and
+//! saved, every caller is answered, and no garbage, damage or placeholder is left.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use etched::runtime::Instant;
 use etched::store::schedule::{
-    Action, Apply, Batch, Caller, CheckpointLimits, Event, Job, Rewritten, Schedule, Urgency,
+    Action, Apply, Batch, Caller, CheckpointLimits, Event, Job, MAX_PLACEHOLDERS, PLACEHOLDER_LIFE,
+    Rewritten, Schedule, Urgency,
 };
 use etched::types::{Error, LogPosition};
 
@@ -73,6 +74,9 @@ struct Disk {
     /// Whether a value is corrupt, and whether the running scrub will find that.
     is_damaged: bool,
     is_damage_ahead: bool,
+    /// The number of placeholders, and since when there are any.
+    placeholders: usize,
+    placeholders_since: Option<Instant>,
 }
 
 struct Member {
@@ -112,6 +116,7 @@ fn kind(job: &Job) -> &'static str {
         Job::ListTables | Job::Rewrite { .. } | Job::Sweep => "rewrite",
         Job::Remove => "removal",
         Job::Scrub => "scrub",
+        Job::Tidy => "tidying",
     }
 }
 
@@ -241,6 +246,10 @@ impl Member {
                 "{job:?} starts before the last rewrite is saved"
             ),
             Job::Scrub => self.disk.is_damage_ahead = true,
+            Job::Tidy => {
+                let is_old = self.disk.placeholders_since.is_some_and(|at| self.now - at >= PLACEHOLDER_LIFE);
+                assert!(is_old || self.disk.placeholders >= MAX_PLACEHOLDERS, "names go without need");
+            }
             Job::ListTables | Job::Remove => {}
         }
         self.jobs.push(job);
@@ -344,7 +353,16 @@ impl Member {
             Job::Rewrite { all_below, skipped } => {
                 Event::RewriteEnded(self.rewrite(all_below.unwrap_or(u64::MAX), &skipped, input.below(8)))
             }
-            Job::Sweep => Event::Swept,
+            Job::Sweep => {
+                self.leave_placeholders(input.pick(&[0, 1, MAX_PLACEHOLDERS / 2, MAX_PLACEHOLDERS - 1]));
+                Event::Swept
+            }
+            Job::Tidy => {
+                // The disk may refuse, and other files may go meanwhile.
+                (self.disk.placeholders, self.disk.placeholders_since) = (0, None);
+                self.leave_placeholders(input.below(2));
+                Event::Tidied
+            }
             Job::Remove if self.compacted > 0 && input.below(8) < 7 => return self.remove(),
             Job::Remove => Event::RemovalEnded,
             Job::Scrub => {
@@ -354,6 +372,14 @@ impl Member {
         };
         self.jobs.remove(at);
         self.step(ended);
+        self.step(Event::PlaceholdersCounted(self.disk.placeholders));
+        let is_bounded = self.disk.placeholders < MAX_PLACEHOLDERS || self.jobs.contains(&Job::Tidy);
+        assert!(is_bounded, "placeholders pile up");
+    }
+
+    fn leave_placeholders(&mut self, count: usize) {
+        self.disk.placeholders += count;
+        self.disk.placeholders_since = self.disk.placeholders_since.or((count > 0).then_some(self.now));
     }
 
     fn begin_save(&mut self) {
@@ -423,6 +449,7 @@ impl Member {
             assert!(self.compacted == 0 && !self.has_removed, "compacted records stay");
             assert!(self.disk.wasteful.is_empty() && self.disk.copied.is_none(), "garbage stays");
             assert!(!self.disk.is_damaged, "damage stays");
+            assert_eq!(self.disk.placeholders, 0, "placeholders stay");
         }
     }
 }

@@ -37,7 +37,7 @@ fn check_segments(run: &RunContext, cluster: &Cluster, node: NodeId) -> Checked 
     let is_serving = cluster.is_ready(node) && !cluster.is_misconfigured(node);
     let Some(first) = first.filter(|_| is_serving) else { return Ok(()) };
     let name = format!("/{first:016x}.log");
-    if !run.world.disk(node).files().iter().any(|path| path.ends_with(&name)) {
+    if !run.world.disk(node).files_with_content().iter().any(|path| path.ends_with(&name)) {
         violation!(
             "raft:recovery-keeps-acknowledged",
             "{node} has given up segment {first} before purging all of it"

@@ -100,6 +100,7 @@ fn add_tables(gauges: &mut Gauges, run: &RunContext, cluster: &Cluster, node: No
     let data_bytes: usize = member.inspect().records().map(|record| ENTRY_BYTES + record.data_bytes()).sum();
     let garbage_bytes = data_bytes.max(member.config().segment_bytes as usize) / 8;
     let (sizes, descriptors): (Vec<u64>, Vec<usize>) = disk.table_usage().into_iter().unzip();
+    gauges.add("disk.empty_tables", sizes.iter().filter(|size| **size == 0).count());
     gauges.add("disk.deleted_bytes", disk.deleted_bytes() as usize);
     gauges.add("disk.table_bytes", sizes.iter().sum::<u64>() as usize).idle_limit(data_bytes + garbage_bytes);
     gauges.add("disk.excess_descriptors", descriptors.iter().sum::<usize>().saturating_sub(OPEN_TABLES));

@@ -35,10 +35,14 @@ pub(super) fn dump<W: Write>(
     }
     for generation in &generations {
         let name = segment_name(*generation);
-        let image = SegmentImage::new(read(host, &folder, *generation)?);
+        let bytes = read(host, &folder, *generation)?;
+        let (is_placeholder, image) = (bytes.is_empty(), SegmentImage::new(bytes));
         if Some(generation) == generations.last() && !is_started(*generation, &image) {
             lines.put(&empty_line(&name))?;
             break;
+        }
+        if is_placeholder {
+            continue;
         }
         if previous.is_some_and(|previous| previous + 1 != *generation) {
             let reason = "segments before this one are missing; a starting member ignores all older segments";

@@ -5,6 +5,7 @@ mod budgets;
 mod certificates;
 mod compaction;
 mod continuous;
+mod copies;
 mod downgrade;
 mod failed_lookups;
 mod holds;

@@ -17,7 +17,7 @@ use std::io;
 use super::folder::{Folder, Kind};
 use super::reader::{Named, open_listed, read_manifest, verify_indexes};
 use super::{CheckpointError, DIRECTORY, MANIFEST, if_usable};
-use crate::runtime::{BlockFile, Disk, OpenMode, Runtime, replace_file};
+use crate::runtime::{BlockFile, Departure, Disk, OpenMode, Runtime, replace_file};
 use crate::store::codec::manifest::{self, Manifest};
 use crate::types::{LogPosition, is_unreadable};
 
@@ -156,12 +156,13 @@ impl Copies {
         let Ok(Some((needed, copies))) = written.await else { return };
         *self = copies;
         for name in folder.disk.list("").await.unwrap_or_default() {
-            if name
-                .strip_suffix(SUFFIX)
-                .is_some_and(|it| it != MANIFEST && !needed.iter().any(|file| file.name == it))
-            {
+            let Some(original) = name.strip_suffix(SUFFIX).filter(|it| *it != MANIFEST) else { continue };
+            if needed.iter().any(|file| file.name == original) {
+                // The member may have lost its peers.
+                folder.placeholders.take_back(&name);
+            } else if !folder.placeholders.contains(&name) {
                 self.0.remove(&name);
-                let _ = folder.disk.remove(&name).await;
+                let _ = folder.placeholders.retire(&folder.disk, &name, Departure::Remove).await;
             }
         }
     }

@@ -13,8 +13,9 @@ use super::cache::Cache;
 use super::error::CheckpointError;
 use super::file::{Descriptors, MAX_DESCRIPTORS, OpenFile};
 use super::garbage::Space;
-use crate::runtime::{BlockFile, Disk, OpenMode, Runtime, lock};
+use crate::runtime::{BlockFile, Departure, Disk, OpenMode, Runtime, lock};
 use crate::store::codec::CodecError;
+use crate::store::placeholders::Placeholders;
 use crate::types::{KeyValue, Place, Removed};
 
 /// A large store has larger tables, so that it has about this many.
@@ -72,6 +73,7 @@ impl Tracked {
 
 pub(super) struct Folder<R: Runtime> {
     pub disk: R::Disk,
+    pub placeholders: Arc<Placeholders<R::Disk>>,
     pub activity: Arc<Activity>,
     pub cache: Arc<Cache>,
     descriptors: Arc<Descriptors>,
@@ -100,6 +102,7 @@ impl<R: Runtime> Folder<R> {
         let last = names.iter().filter_map(|name| number_in(name)).max().unwrap_or(0);
         Arc::new(Folder {
             descriptors: Descriptors::new(disk.clone(), descriptors),
+            placeholders: Placeholders::new(disk.clone()),
             disk,
             activity: Arc::default(),
             cache: Arc::new(Cache::new(R::memory())),
@@ -186,11 +189,11 @@ impl<R: Runtime> Folder<R> {
         let (folder, free_bytes) = (self.clone(), self.disk.free_bytes("").await.unwrap_or(u64::MAX));
         let released = R::spawn_blocking("checkpoint", move || folder.release_unused(free_bytes));
         for name in released.await.unwrap_or_default() {
-            let removed = match free_bytes / AMPLE_TABLES >= self.table_bytes() {
-                true => self.disk.remove_gradually(&name).await,
-                false => self.disk.remove(&name).await,
+            let departure = match free_bytes / AMPLE_TABLES >= self.table_bytes() {
+                true => Departure::RemoveGradually,
+                false => Departure::Remove,
             };
-            match removed {
+            match self.placeholders.retire(&self.disk, &name, departure).await {
                 Err(error) if error.kind() != ErrorKind::NotFound => {
                     tracing::warn!(%error, file = name, "an unused file of the checkpoint cannot be removed");
                 }

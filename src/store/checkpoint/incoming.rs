@@ -1,16 +1,16 @@
 //! The records of a snapshot that is being received. They go straight to tables, and outlast a broken connection or a
 //! restart, so that the next transfer continues behind them (`codec/resume`).
 
+use std::io::ErrorKind;
 use std::sync::Arc;
 
 use super::error::CheckpointError;
 use super::folder::Folder;
 use super::layout::Table;
 use super::reader::{Named, load_tables};
-use super::remove;
 use super::tables::{Staged, Tables, temporary, write_temporary};
 use super::writer::TableWriter;
-use crate::runtime::{Disk, OpenMode, Runtime};
+use crate::runtime::{Departure, Disk, OpenMode, Runtime};
 use crate::store::codec::manifest::{self, TableRef};
 use crate::types::{KeyValue, Revision};
 
@@ -79,7 +79,11 @@ impl<R: Runtime> Incoming<R> {
             return Ok(());
         }
         R::spawn_blocking("snapshot", move || drop(old)).await.map_err(|_| CheckpointError::Stopped)?;
-        remove(&self.folder.disk, FILE).await?;
+        if let Err(error) = self.folder.placeholders.vacate(FILE, Departure::Remove).await
+            && error.kind() != ErrorKind::NotFound
+        {
+            return Err(CheckpointError::io(FILE, error));
+        }
         self.folder.sweep().await;
         Ok(())
     }
@@ -143,5 +147,6 @@ pub(super) async fn write_list<R: Runtime>(
     let written = R::spawn_blocking("snapshot", move || write_temporary(&disk, FILE, &bytes));
     written.await.map_err(|_| CheckpointError::Stopped)??;
     // The names need not be durable: a start that misses a file gives up the others.
-    folder.disk.rename(&temporary(FILE), FILE).await.map_err(|error| CheckpointError::io(FILE, error))
+    let renamed = folder.placeholders.vacate(&temporary(FILE), Departure::Rename(FILE)).await;
+    renamed.map_err(|error| CheckpointError::io(FILE, error))
 }

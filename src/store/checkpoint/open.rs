@@ -9,6 +9,7 @@ use super::leases::SavedLeases;
 use super::tables::{Tables, temporary};
 use super::{CheckpointError, DIRECTORY, Loaded, MANIFEST, corrupt, reader, remove};
 use crate::runtime::{BlockFile, Disk, OpenMode, Runtime, fit_to_volume};
+use crate::store::placeholders::is_placeholder;
 
 /// An open checkpoint.
 pub(crate) struct Opened<R: Runtime> {
@@ -43,7 +44,10 @@ impl<R: Runtime> Tables<R> {
         let has = |name: &str| names.iter().any(|other| other == name);
         for name in [&temporary(MANIFEST), &temporary(incoming::FILE)] {
             if has(name) {
-                sometimes!("a start removes an unfinished checkpoint");
+                sometimes!(
+                    "a start removes an unfinished checkpoint",
+                    is_placeholder(&files, name).await.is_ok_and(|is_empty| !is_empty)
+                );
                 remove(&files, name).await?;
             }
         }

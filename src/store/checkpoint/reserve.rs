@@ -5,7 +5,7 @@ use std::io;
 use std::sync::atomic::Ordering;
 
 use super::folder::Folder;
-use crate::runtime::{Disk, File, OpenMode, Runtime};
+use crate::runtime::{Departure, Disk, File, OpenMode, Runtime};
 
 /// It has no content, and nothing depends on its existence.
 pub(super) const FILE: &str = "reserve";
@@ -49,7 +49,8 @@ impl Reserve {
 
     /// Returns whether that has freed any space.
     pub async fn release<R: Runtime>(&mut self, folder: &Folder<R>) -> bool {
-        let is_freed = self.bytes != Some(0) && folder.disk.remove(FILE).await.is_ok();
+        let is_freed =
+            self.bytes != Some(0) && folder.placeholders.vacate(FILE, Departure::Remove).await.is_ok();
         self.set(folder, Some(0));
         sometimes!("a full disk takes the reserve", is_freed);
         is_freed

@@ -19,10 +19,11 @@ use super::reserve::Reserve;
 use super::v2::SavedV2;
 use super::writer::{LARGE_STEP_BYTES, SMALL_STEP_BYTES, TableWriter};
 use super::{Changes, DIRECTORY, MANIFEST};
-use crate::runtime::{BlockFile, Disk, Observation, OpenMode, Runtime, is_unopened};
+use crate::runtime::{BlockFile, Departure, Disk, Observation, OpenMode, Runtime, is_unopened};
 use crate::state::View;
 use crate::store::codec::manifest::{self, Manifest};
 use crate::store::codec::meta::Meta;
+use crate::store::placeholders::Placeholders;
 use crate::types::{KeyValue, LeaseId, LogPosition, Place, Revision};
 
 /// A table with this many blocks takes no further saves, which bounds the manifest.
@@ -117,6 +118,10 @@ impl<R: Runtime> Tables<R> {
 
     pub fn activity(&self) -> Arc<Activity> {
         self.folder.activity.clone()
+    }
+
+    pub fn placeholders(&self) -> Arc<Placeholders<R::Disk>> {
+        self.folder.placeholders.clone()
     }
 
     pub fn cache(&self) -> Arc<Cache> {
@@ -396,9 +401,9 @@ impl<R: Runtime> Tables<R> {
             sync().await?;
         }
         sometimes!("a checkpoint lacks only the rename of its manifest");
-        disk.rename(&temporary(MANIFEST), MANIFEST)
-            .await
-            .map_err(|error| CheckpointError::io(MANIFEST, error))?;
+        let renamed =
+            self.folder.placeholders.vacate(&temporary(MANIFEST), Departure::Rename(MANIFEST)).await;
+        renamed.map_err(|error| CheckpointError::io(MANIFEST, error))?;
         sync().await
     }
 

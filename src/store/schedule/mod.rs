@@ -9,6 +9,7 @@
 //! | rewrite (`rewrites`) | when the tables have changed, every 5 s, or on request | the save that commits the previous one |
 //! | removal | after a compaction | an entry that is applied to a copy of the state |
 //! | scrub | every ten minutes, or after a corrupt value | nothing |
+//! | removal of placeholders (`tidying`) | when there are 1,000, or after a day | nothing |
 //!
 //! While the log is replayed, saves are the only jobs. After a stop nothing starts, not even an installation: the stop
 //! may have cancelled a save, whose changes are gone and whose thread may still be writing.
@@ -18,6 +19,7 @@ mod rewrites;
 mod saves;
 #[cfg(test)]
 mod tests;
+mod tidying;
 
 use std::time::Duration;
 
@@ -26,6 +28,9 @@ use rewrites::Rewrites;
 pub(super) use saves::LONG_WAIT;
 pub use saves::{CheckpointLimits, SaveLoad};
 use saves::{Saves, Waiter};
+use tidying::Tidying;
+#[cfg(any(test, mutants))]
+pub use tidying::{MAX_PLACEHOLDERS, PLACEHOLDER_LIFE};
 
 use crate::runtime::Instant;
 use crate::types::limits::USUAL_SCRUB_INTERVAL_MS;
@@ -46,6 +51,7 @@ pub struct Schedule {
     rewrites: Rewrites,
     removal: Removal,
     scrub: Scrub,
+    tidying: Tidying,
     /// When a snapshot last found the disk full. `None` after one was installed.
     snapshot_refused: Option<Instant>,
 }
@@ -118,6 +124,7 @@ impl Schedule {
             rewrites: Rewrites::default(),
             removal: if is_compacted { Removal::Due } else { Removal::Idle },
             scrub: Scrub::idle(now),
+            tidying: Tidying::Needless,
             snapshot_refused: None,
         }
     }
@@ -187,6 +194,8 @@ impl Schedule {
             Event::RemovalEnded => self.removal_ended(),
             Event::DamageSuspected => self.suspect_damage(),
             Event::Scrubbed => self.scrubbed(now),
+            Event::PlaceholdersCounted(count) => self.tidying.counted(now, count),
+            Event::Tidied => self.tidying.ended(),
         }
     }
 
@@ -298,6 +307,7 @@ impl Schedule {
             return;
         }
         out.extend(self.rewrites.start(now).map(Action::Start));
+        out.extend(self.tidying.start().map(Action::Start));
         if self.removal == Removal::Due {
             self.removal = Removal::Running { has_more: true };
             out.push(Action::Start(Job::Remove));

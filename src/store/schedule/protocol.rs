@@ -91,6 +91,11 @@ pub enum Event {
     DamageSuspected,
     /// [`Job::Scrub`] has ended.
     Scrubbed,
+
+    /// So many placeholders exist. It follows the end of every job.
+    PlaceholdersCounted(usize),
+    /// [`Job::Tidy`] has ended.
+    Tidied,
 }
 
 /// Entries that were applied together.
@@ -175,4 +180,6 @@ pub enum Job {
     Remove,
     /// Verify all records and files.
     Scrub,
+    /// Remove all placeholders.
+    Tidy,
 }

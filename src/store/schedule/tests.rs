@@ -1,8 +1,11 @@
-//! The thresholds of saves. The fuzz target `storage` of the simulator tests all orders of events.
+//! The thresholds of saves and of placeholders. The fuzz target `storage` of the simulator tests all orders of events.
 
 use std::time::Duration;
 
-use super::{Action, Apply, Batch, CheckpointLimits, Event, Job, SaveLoad, Schedule};
+use super::{
+    Action, Apply, Batch, CheckpointLimits, Event, Job, MAX_PLACEHOLDERS, PLACEHOLDER_LIFE, SaveLoad,
+    Schedule,
+};
 use crate::runtime::Instant;
 use crate::types::LogPosition;
 
@@ -109,4 +112,25 @@ fn entries_go_on_while_a_full_disk_is_tried_every_five_seconds() {
     assert_eq!(member.schedule.next_timer(), Some(member.now));
     assert_eq!(member.step(Event::Timer), SAVE);
     assert!(!member.must_wait());
+}
+
+#[test]
+fn placeholders_go_when_they_are_many_or_old() {
+    let mut member = Member::new();
+    member.step(Event::Started);
+    let mut is_due = |pause, count| {
+        member.now += pause;
+        let is_due = member.step(Event::PlaceholdersCounted(count)).contains(&Action::Start(Job::Tidy));
+        if is_due {
+            member.step(Event::Tidied);
+        }
+        is_due
+    };
+    let moment = Duration::from_millis(1);
+    assert!(!is_due(moment, MAX_PLACEHOLDERS - 1));
+    assert!(is_due(moment, MAX_PLACEHOLDERS));
+    assert!(!is_due(moment, 0));
+    assert!(!is_due(PLACEHOLDER_LIFE, 1));
+    assert!(!is_due(PLACEHOLDER_LIFE - moment, 2));
+    assert!(is_due(moment, 2));
 }

@@ -41,6 +41,7 @@ use crate::runtime::channel::oneshot;
 use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{Instant, Observation, Runtime, Task};
 use crate::store::codec::log::fingerprint;
+use crate::store::placeholders::Placeholders;
 use crate::types::{Gauges, LogEntry, LogPosition, Vote};
 
 use shared::{Callback, Operation, Shared};
@@ -85,6 +86,7 @@ pub struct Recovered {
 #[derive(Clone)]
 pub struct Wal<R: Runtime> {
     shared: Arc<Shared<R>>,
+    placeholders: Arc<Placeholders<R::Disk>>,
     _writer: Arc<Task<()>>,
 }
 
@@ -93,8 +95,9 @@ impl<R: Runtime> Wal<R> {
     /// recovered state and the new incarnation are durable.
     pub async fn open(disk: R::Disk, options: WalOptions) -> Result<(Wal<R>, Recovered), WalError> {
         let (shared, writer, recovered) = open::open::<R>(&disk, options).await?;
+        let placeholders = writer.spares.placeholders.clone();
         let writer = Arc::new(R::spawn("wal", writer.run()));
-        Ok((Wal { shared, _writer: writer }, recovered))
+        Ok((Wal { shared, placeholders, _writer: writer }, recovered))
     }
 
     /// Appends entries, which can be read at once. The first entry must follow the log's last.
@@ -171,6 +174,11 @@ impl<R: Runtime> Wal<R> {
         let (done, removed) = oneshot::channel();
         self.durably(|log| log.queue.push_back(Operation::RemoveSpares(done))).await?;
         removed.await.map_err(|_| io::Error::other("the log has stopped"))
+    }
+
+    /// Those that segments and spares leave.
+    pub(super) fn placeholders(&self) -> Arc<Placeholders<R::Disk>> {
+        self.placeholders.clone()
     }
 
     /// Index of the first entry whose purge would release no segment.

@@ -29,7 +29,7 @@ pub(super) async fn open<R: Runtime>(
     let failed = |error| WalError::io(&root.display(), error);
     let newest = NewestSegment::open(root).await.map_err(failed)?;
     let disk = create_folder::<R>(root).await?;
-    let Listing { segments, spares } = list(&disk).await?;
+    let Listing { segments, spares, placeholders } = list(&disk).await?;
     let SegmentRun { current, obsolete } = newest_run::<R>(&disk, segments).await?;
     let found = current.last().copied().unwrap_or(0);
     newest.check(found)?;
@@ -46,7 +46,7 @@ pub(super) async fn open<R: Runtime>(
     }
     let mut replay = replay.finish(&segment_name(current.first().copied().unwrap_or(0)))?;
     sometimes!("a start removes segments of an interrupted purge", !obsolete.is_empty());
-    remove_segments::<R>(&disk, &obsolete).await?;
+    remove_files::<R>(&disk, obsolete.into_iter().map(segment_name).chain(placeholders).collect()).await?;
     let mut active = None;
     if let Some(tail) = replay.tail {
         active = Some(rewrite_tail::<R>(&files, &mut replay, tail, &newest_image).await?);
@@ -167,9 +167,8 @@ pub(super) async fn newest_run<R: Runtime>(
     Ok(run)
 }
 
-async fn remove_segments<R: Runtime>(disk: &R::Disk, generations: &[u64]) -> Result<(), WalError> {
-    for generation in generations {
-        let name = segment_name(*generation);
+async fn remove_files<R: Runtime>(disk: &R::Disk, names: Vec<String>) -> Result<(), WalError> {
+    for name in names {
         disk.remove(&name).await.map_err(|error| WalError::io(&name, error))?;
     }
     Ok(())

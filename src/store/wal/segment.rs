@@ -1,6 +1,8 @@
 //! Segment files: names and listing.
 
 use crate::runtime::Disk;
+use crate::store::placeholders::is_placeholder;
+use crate::types::is_unreadable;
 
 use super::WalError;
 
@@ -42,16 +44,20 @@ pub(super) struct Listing {
     pub(super) segments: Vec<u64>,
     /// File names of spares.
     pub(super) spares: Vec<String>,
+    /// The names of empty segments and spares, which count as missing.
+    pub(super) placeholders: Vec<String>,
 }
 
 pub(super) async fn list<D: Disk>(disk: &D) -> Result<Listing, WalError> {
     let names = disk.list("").await.map_err(|error| WalError::io(&disk.display(), error))?;
     let mut listing = Listing::default();
-    for name in names {
-        if let Some(generation) = parse_segment_name(&name) {
-            listing.segments.push(generation);
-        } else if parse_generation(&name, ".spare").is_some() {
-            listing.spares.push(name);
+    for name in names.into_iter().filter(|name| is_log_file(name)) {
+        match (is_placeholder(disk, &name).await, parse_segment_name(&name)) {
+            (Ok(true), _) => listing.placeholders.push(name),
+            // Damage is left to the one who reads the file.
+            (Err(error), Some(_)) if !is_unreadable(&error) => return Err(WalError::io(&name, error)),
+            (_, Some(generation)) => listing.segments.push(generation),
+            (_, None) => listing.spares.push(name),
         }
     }
     listing.segments.sort_unstable();

@@ -4,13 +4,15 @@
 //! The log must not wait for that.
 
 use std::io::ErrorKind::NotFound;
+use std::sync::Arc;
 
 use crate::runtime::channel::oneshot;
-use crate::runtime::{Disk, Runtime, Task, is_disk_full};
+use crate::runtime::{Departure, Disk, Runtime, Task, is_disk_full};
+use crate::store::placeholders::Placeholders;
 
 pub(super) struct Spares<R: Runtime> {
-    /// The log's folder, with another I/O thread than the writer's.
-    disk: R::Disk,
+    /// Their handle of the log's folder has another I/O thread than the writer's.
+    pub(super) placeholders: Arc<Placeholders<R::Disk>>,
     names: Vec<String>,
     /// Number of spares to keep.
     limit: usize,
@@ -22,7 +24,7 @@ impl<R: Runtime> Spares<R> {
     /// A `max_wals` of 0 keeps all.
     pub(super) fn new(disk: R::Disk, names: Vec<String>, max_wals: usize) -> Self {
         let limit = if max_wals == 0 { usize::MAX } else { max_wals };
-        Spares { disk, names, limit, deletion: None }
+        Spares { placeholders: Placeholders::new(disk), names, limit, deletion: None }
     }
 
     pub(super) fn add(&mut self, name: String) {
@@ -54,13 +56,15 @@ impl<R: Runtime> Spares<R> {
     }
 
     fn delete_from(&mut self, first: usize, done: Option<oneshot::Sender<()>>) {
-        let (disk, names, earlier) = (self.disk.clone(), self.names.split_off(first), self.deletion.take());
+        let (placeholders, names, earlier) =
+            (self.placeholders.clone(), self.names.split_off(first), self.deletion.take());
         self.deletion = Some(R::spawn("wal spares", async move {
             if let Some(earlier) = earlier {
                 let _ = earlier.await;
             }
+            let disk = &placeholders.folder;
             for name in names {
-                while let Err(error) = disk.remove(&name).await
+                while let Err(error) = placeholders.retire(disk, &name, Departure::Remove).await
                     && error.kind() != NotFound
                 {
                     // With copy on write, even that takes space.

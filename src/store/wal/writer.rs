@@ -13,8 +13,8 @@ use bytes::Bytes;
 
 use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{
-    Disk, Either, File, Instant, Observation, OpenMode, Runtime, fit_to_volume, is_disk_full, is_refusal,
-    select, timeout,
+    Departure, Disk, Either, File, Instant, Observation, OpenMode, Runtime, fit_to_volume, is_disk_full,
+    is_refusal, select, timeout,
 };
 use crate::store::codec::log::sector::{
     SECTOR_BYTES, SECTOR_DATA_BYTES, capacity, file_bytes, file_range, offset_in_sector,
@@ -359,7 +359,7 @@ impl<R: Runtime> Writer<R> {
         if let Some(spare) = self.spares.take() {
             sometimes!("a segment reuses the file of a purged one");
             // An operator may have deleted it, or the last process while this one started.
-            if let Err(error) = self.disk.rename(&spare, &name).await
+            if let Err(error) = self.rename(&spare, &name).await
                 && error.kind() != io::ErrorKind::NotFound
             {
                 self.spares.add(spare);
@@ -457,7 +457,7 @@ impl<R: Runtime> Writer<R> {
             let name = segment_name(oldest.generation);
             self.shared.lock().files.remove(&oldest.generation);
             let spare = spare_name(oldest.generation);
-            match self.disk.rename(&name, &spare).await {
+            match self.rename(&name, &spare).await {
                 Ok(()) => self.spares.add(spare),
                 Err(error) if is_disk_full(&error) => {
                     let disk = self.disk.clone();
@@ -469,6 +469,10 @@ impl<R: Runtime> Writer<R> {
         self.shared.lock().awaits_purge = self.full.front().is_some_and(|oldest| oldest.max_index > purged);
         self.spares.delete_surplus();
         Ok(())
+    }
+
+    async fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
+        self.spares.placeholders.retire(&self.disk, from, Departure::Rename(to)).await
     }
 
     /// Reports the failure to every pending callback.

@@ -145,7 +145,7 @@ impl Inject for BitRot {
         world.kill(node);
         let disk = world.disk(node);
         // Nobody reads these two.
-        let mut files = disk.files();
+        let mut files = disk.files_with_content();
         files.retain(|path| !path.ends_with("/LOCK") && !path.ends_with("/snap"));
         let path = files.get(self.choice as usize % files.len().max(1));
         let Some((path, image)) = path.and_then(|path| Some((path, disk.synced_image(path)?))) else {
@@ -200,7 +200,7 @@ impl RotIndex {
     fn strike(&self, nemesis: &Nemesis, node: NodeId, until_ns: u64) -> Option<Effect> {
         let world = &nemesis.run.world;
         let disk = world.disk(node);
-        let mut files = disk.files();
+        let mut files = disk.files_with_content();
         files.retain(|path| ["/manifest", ".table", ".leases", ".v2"].iter().any(|end| path.ends_with(end)));
         let path = files.get(self.choice as usize % files.len().max(1))?;
         let length = disk.synced_image(path)?.len() as u64;

@@ -65,7 +65,7 @@ impl Inject for RotCheckpoint {
     fn inject(&self, nemesis: &Nemesis, _: u64) -> Option<Effect> {
         let (node, world) = (NodeId(self.member), &nemesis.run.world);
         let disk = world.disk(node);
-        let mut paths = disk.files();
+        let mut paths = disk.files_with_content();
         paths.retain(|path| ["/manifest", ".table", ".leases", ".v2"].iter().any(|end| path.ends_with(end)));
         if paths.is_empty() || nemesis.cluster.node(node).is_none() {
             return None;

@@ -151,6 +151,11 @@ impl DiskControl {
         self.files_where(|_, _, _| true)
     }
 
+    /// The same without empty files, such as the placeholders that a member leaves.
+    pub fn files_with_content(&self) -> Vec<String> {
+        self.files_where(|tree, _, inode| tree.content(inode).length() > 0)
+    }
+
     fn files_where(&self, is_wanted: impl Fn(&Tree, &str, Inode) -> bool) -> Vec<String> {
         self.edit(|tree| {
             let mut paths = tree.paths(false);
@@ -309,9 +314,9 @@ impl DiskControl {
         self.disk.medium().bad_write = Some(bad_write);
     }
 
-    /// The paths of the checkpoint's tables.
+    /// The paths of the checkpoint's tables, without their placeholders.
     pub fn tables(&self) -> Vec<String> {
-        self.files_where(|_, path, _| path.ends_with(".table"))
+        self.files_where(|tree, path, inode| path.ends_with(".table") && tree.content(inode).length() > 0)
     }
 
     /// Flips the bits of `mask` in one durable byte. False if there is no such file.

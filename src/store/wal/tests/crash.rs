@@ -177,6 +177,7 @@ fn run_until_cut(
             assert!(step > 0, "{context}: does not open");
             return;
         };
+        wal.placeholders().begin();
         let found = read_model(&wal, &recovered).await;
         history.lock().unwrap().recover(found, context);
         let _ = Workload { wal: &wal, history, random }.run(25).await;

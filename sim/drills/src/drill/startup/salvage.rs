@@ -76,7 +76,8 @@ fn damage(files: &mut Files, random: &mut RandomStream) {
     }
     for _ in 0..random.between(1, 4) {
         let kind = *random.pick(&[".log", ".table", ".table", "checkpoint/"]).expect("not empty");
-        let paths: Vec<String> = files.keys().filter(|path| path.contains(kind)).cloned().collect();
+        let paths: Vec<String> =
+            files.keys().filter(|path| path.contains(kind) && !files[*path].is_empty()).cloned().collect();
         let Some((path, mut bytes)) = random.pick(&paths).and_then(|path| files.remove_entry(path)) else {
             continue;
         };
