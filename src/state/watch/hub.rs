@@ -147,7 +147,7 @@ impl<H: History> Hub<H> {
 
     /// Whether all queues together hold too much.
     pub(super) fn is_full(&self) -> bool {
-        self.queued_bytes > QUEUED_BYTES
+        self.queued_bytes > knob!(QUEUED_BYTES, 20_000)
     }
 
     /// Changes the queue of a stream.
