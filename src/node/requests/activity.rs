@@ -43,6 +43,7 @@ impl<R: Runtime> Node<R> {
             raft_applied_index: status.raft_applied_index,
             db_size: status.db_size.unsigned_abs(),
             errors: status.errors,
+            settings: self.shared_flags(),
             ..tally.report()
         };
         Ok((response, header))

@@ -10,6 +10,7 @@ use crate::backup::continuous::Duty;
 use crate::node::Node;
 use crate::raft::ChangeRules;
 use crate::runtime::{Runtime, SideJob, timeout};
+use crate::state::insight::pb::Setting;
 use crate::store::codec::settings::{Question, Report, encode_report};
 use crate::types::{BackupPolicy, ClusterSettings};
 
@@ -54,6 +55,31 @@ impl<R: Runtime> Node<R> {
             has_probed: false,
             now_ms: wall_ms::<R>(),
         }
+    }
+
+    /// The flags that should be the same on all members: those of the cluster's settings, and those by which clients would
+    /// notice which member they talk to, or which one leads.
+    pub(in crate::node) fn shared_flags(&self) -> Vec<Setting> {
+        let (config, own) = (self.config(), self.own_settings().settings);
+        let overruled = self.inner.settings.agreed().settings.map(|cluster| differences(&own, &cluster));
+        let token = config.jwt.as_ref().map(|jwt| format!("jwt with ttl={}s", jwt.ttl_seconds));
+        let local = [
+            ("auth-token", token.unwrap_or_else(|| "simple".to_owned())),
+            ("auth-token-ttl", (config.auth_token_ttl_ms / 1000).to_string()),
+            ("election-timeout", config.election_timeout_ms.to_string()),
+            ("enable-v2", self.inner.v2.is_some().to_string()),
+            ("heartbeat-interval", config.heartbeat_interval_ms.to_string()),
+            ("max-request-bytes", config.max_request_bytes.to_string()),
+            ("max-txn-ops", config.max_txn_ops.to_string()),
+            ("quota-backend-bytes", config.quota_bytes.to_string()),
+            ("unsafe-no-fsync", (!config.sync).to_string()),
+        ];
+        let setting = |(flag, value): (&str, String)| {
+            let cluster = overruled.iter().flatten().find(|(other, ..)| *other == flag);
+            let cluster_value = cluster.map(|(.., value)| value.clone()).unwrap_or_default();
+            Setting { flag: flag.to_owned(), value, cluster_value }
+        };
+        own.flags().into_iter().chain(local).map(setting).collect()
     }
 
     /// Follows `settings` from now on. `term` is this member's if it leads.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::cli::util::report::printable;
 use crate::runtime::WallTime;
 use crate::state::insight::figures;
-use crate::state::insight::pb::{ActivityResponse, Load, MemberState};
+use crate::state::insight::pb::{ActivityResponse, Load, MemberState, Setting};
 
 #[derive(Clone, Copy)]
 pub(super) struct Column {
@@ -110,8 +110,31 @@ impl Sample {
         sample.problems.extend(
             (!missing.is_empty()).then(|| format!("the load of {} is not included", missing.join(", "))),
         );
+        sample.problems.extend(differing_settings(responses));
         sample
     }
+}
+
+/// A line for each flag on which the members disagree with each other or with the cluster. The rarest value comes first.
+fn differing_settings(responses: &[&ActivityResponse]) -> Vec<String> {
+    let (mut flags, mut overruled) = (BTreeMap::<_, BTreeMap<_, Vec<_>>>::new(), BTreeMap::new());
+    for response in responses {
+        for Setting { flag, value, cluster_value } in &response.settings {
+            let names = flags.entry(flag).or_default().entry(value).or_default();
+            names.push(name_of(&response.members, responder(response)));
+            names.sort();
+            overruled.extend((!cluster_value.is_empty()).then_some((flag, cluster_value)));
+        }
+    }
+    flags.retain(|flag, values| values.len() > 1 || overruled.contains_key(flag));
+    let line = |(flag, values): (&String, BTreeMap<&String, Vec<String>>)| {
+        let mut values = Vec::from_iter(values);
+        values.sort_by_key(|(_, names)| names.len());
+        let own = values.iter().map(|(value, names)| format!("{} on {}", printable(value), names.join(", ")));
+        let cluster = overruled.get(flag).map(|value| format!("the cluster uses {}", printable(value)));
+        format!("--{} differs: {}", printable(flag), Vec::from_iter(own.chain(cluster)).join("; "))
+    };
+    flags.into_iter().map(line).collect()
 }
 
 fn add(rates: &mut Rates, load: Option<Load>, seconds: f64) {
@@ -164,4 +187,39 @@ fn members(responses: &[&ActivityResponse]) -> Vec<Member> {
     let mut members: Vec<Member> = newest.members.iter().map(member).collect();
     members.sort_by(|left, right| left.name.cmp(&right.name));
     members
+}
+
+#[cfg(test)]
+mod tests {
+    use etched_proto::etcdserverpb::ResponseHeader;
+
+    use super::*;
+
+    fn response(member_id: u64, settings: [(&str, &str, &str); 3]) -> ActivityResponse {
+        let setting = |(flag, value, cluster_value): (&str, &str, &str)| Setting {
+            flag: flag.to_owned(),
+            value: value.to_owned(),
+            cluster_value: cluster_value.to_owned(),
+        };
+        ActivityResponse {
+            header: Some(ResponseHeader { member_id, ..Default::default() }),
+            members: vec![MemberState { member_id, name: format!("m{member_id}"), ..Default::default() }],
+            settings: settings.map(setting).into(),
+            ..Default::default()
+        }
+    }
+
+    #[test]
+    fn settings_that_differ_are_problems() {
+        let with = |id, quota| {
+            response(id, [("backup-url", "none", "s3://b"), ("max-txn-ops", "128", ""), ("quota", quota, "")])
+        };
+        // A member of an earlier release reports no settings.
+        let responses = [with(3, "1"), with(2, "2"), with(1, "1"), ActivityResponse::default()];
+        let expected = [
+            "--backup-url differs: none on m1, m2, m3; the cluster uses s3://b",
+            "--quota differs: 2 on m2; 1 on m1, m3",
+        ];
+        assert_eq!(Sample::new(WallTime(0), &responses.each_ref(), Vec::new()).problems, expected);
+    }
 }
