@@ -6,6 +6,7 @@
 //! The atomics are those of the standard library also where `sim/threads` tries orders of steps: metrics order nothing.
 //!
 //! - `counter`, `histogram`: numbers that threads share without locks.
+//! - `outcomes`: histograms by the kind of work and its success.
 //! - `events`: counts of rare events, by labels.
 //! - `page`: Prometheus' text format.
 //! - `calls`, `client_versions`: calls of gRPC clients, which all listeners of a member count together.
@@ -15,6 +16,7 @@ mod client_versions;
 mod counter;
 mod events;
 mod histogram;
+mod outcomes;
 mod page;
 
 pub use calls::{Calls, Method};
@@ -22,4 +24,5 @@ pub use client_versions::ClientVersions;
 pub use counter::Counter;
 pub use events::Events;
 pub use histogram::Histogram;
+pub use outcomes::OutcomeTimes;
 pub use page::{Family, Page};

@@ -1,6 +1,7 @@
 //! Publishes each applied batch to this member's watchers, readers and proposers.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
@@ -15,7 +16,7 @@ use crate::backup::continuous::Backlog;
 use crate::runtime::{Observation, Runtime};
 use crate::state::{Applied, Growth, MANY_KEYS, State, View, v2};
 use crate::store::{AppliedEntry, ApplySink};
-use crate::types::{Digest, Envelope};
+use crate::types::{Digest, Envelope, RequestId};
 
 /// The node's implementation of [`ApplySink`].
 pub(super) struct NodeApplySink<R: Runtime> {
@@ -23,6 +24,8 @@ pub(super) struct NodeApplySink<R: Runtime> {
     pub lessor: Arc<Lessor>,
     pub logins: Arc<Logins<R>>,
     pub metrics: Arc<Metrics>,
+    /// The member and the incarnation in the ids of this process's requests.
+    pub proposer: (u64, u64),
     pub space: Arc<Space>,
     pub integrity: Arc<Integrity>,
     /// `None` without a continuous backup.
@@ -47,10 +50,15 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
     }
 
     fn executed(&self, state: &State, index: u64, envelope: &Envelope, applied: &Applied) {
-        self.metrics.applied.count(&envelope.command, applied);
+        let RequestId { member, incarnation, .. } = envelope.request_id;
+        self.metrics.applied.count(&envelope.command, applied, (member, incarnation) == self.proposer);
         if applied.response.is_ok() {
             log_change(state, index, envelope);
         }
+    }
+
+    fn took(&self, time: Duration) {
+        self.metrics.requests.note_if_slow(time);
     }
 
     fn noted(&self, index: u64, digest: Digest) {

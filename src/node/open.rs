@@ -127,7 +127,8 @@ fn new_sink<R: Runtime>(
     NodeApplySink {
         lessor: Arc::new(Lessor::new(R::rng("lease ids"))),
         logins: Arc::new(Logins::new(config, jwt, storage.recovered.last)),
-        metrics: Metrics::new(config.extensive_metrics),
+        metrics: Metrics::new(config.extensive_metrics, Duration::from_millis(config.slow_apply_ms)),
+        proposer: (identity.member_id, storage.recovered.incarnation),
         space: Arc::new(Space::new::<R>(
             identity.member_id,
             config.quota_bytes,

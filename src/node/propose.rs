@@ -20,7 +20,7 @@ use crate::state::{Applied, reads_values};
 use crate::store::codec::{self, envelope};
 use crate::types::{
     AuthCommand, Caller, Command, CompactionRequest, DeleteRangeRequest, DeleteRangeResponse, Envelope,
-    Error, LogPosition, PutRequest, PutResponse, RequestId, Response, TxnRequest, TxnResponse,
+    Error, LogPosition, Operation, PutRequest, PutResponse, RequestId, Response, TxnRequest, TxnResponse,
 };
 
 /// Values in the responses may stay on the disk. To read them, the caller needs a hold from before its call.
@@ -116,12 +116,12 @@ impl<R: Runtime> Node<R> {
             Some(promise) => promise,
             None => self.space_guard().admit_to_memory(&command, context).await?,
         };
-        let (name, writes_keys) = (name(&command), writes_keys(&command));
+        let (kind, writes_keys) = ((name(&command), Operation::of(&command)), writes_keys(&command));
         let (pending, bytes, outcome) = self.register(command, context)?;
         let rescue =
             self.rescue_write(pending.request_id, writes_keys && bytes.len() <= SMALL_BYTES, context);
         let Either::Second(applied) =
-            select(rescue, self.commit(name, (&pending, bytes, outcome), &memory, context)).await;
+            select(rescue, self.commit(kind, (&pending, bytes, outcome), &memory, context)).await;
         self.respond(applied?, pending.request_id, context).await
     }
 
@@ -138,14 +138,14 @@ impl<R: Runtime> Node<R> {
         })?;
         drop(command);
         let awaited = hub.await_outcome(pending.request_id);
-        self.commit("v2 write", (&pending, bytes, outcome), &memory, context).await?;
+        self.commit(("v2 write", None), (&pending, bytes, outcome), &memory, context).await?;
         awaited.take()
     }
 
     /// Passes a proposal that has its memory to the log, and waits until this member has applied it.
     async fn commit(
         &self,
-        name: &'static str,
+        kind: RequestKind,
         (pending, bytes, mut outcome): (&PendingRequest<'_, R>, Bytes, oneshot::Receiver<Applied>),
         _memory: &Promise<'_>,
         context: RequestContext,
@@ -180,8 +180,8 @@ impl<R: Runtime> Node<R> {
         let in_time = timeout::<R, _>(deadline - begin, completed).await;
         let is_success = matches!(in_time, Some(Ok(_)));
         match committed {
-            Some(at) => self.note_time(name, is_success, begin, &[("commit", at), ("apply", R::now())]),
-            None => self.note_time(name, is_success, begin, &[("commit and apply", R::now())]),
+            Some(at) => self.note_time(kind, is_success, begin, &[("commit", at), ("apply", R::now())]),
+            None => self.note_time(kind, is_success, begin, &[("commit and apply", R::now())]),
         }
         in_time.unwrap_or_else(|| Err(self.timed_out(context)))
     }
@@ -199,12 +199,16 @@ impl<R: Runtime> Node<R> {
     /// Counts the time of a request and of its stages, and logs a slow one. `stages` have their names and ends.
     pub(super) fn note_time(
         &self,
-        name: &'static str,
+        (name, operation): RequestKind,
         is_success: bool,
         begin: Instant,
         stages: &[(&'static str, Instant)],
     ) {
-        self.inner.metrics.requests.observe(name, is_success, begin, stages);
+        let times = &self.inner.metrics.requests;
+        times.observe_stages(is_success, begin, stages);
+        if let Some((operation, (_, end))) = operation.zip(stages.last()) {
+            times.observe(operation, is_success, *end - begin);
+        }
         if !self.note_work(name, begin, stages) {
             self.inner.slow_requests.check(name, begin, stages);
         }
@@ -238,11 +242,13 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> Result<Registered<'_, R>, Error> {
         // The state copies keys and values, but may keep a slice of another command for good.
-        let is_freed = writes_keys(&command);
-        self.register_encoded(is_freed, context, |request_id| {
+        let (is_freed, changes_members) = (writes_keys(&command), matches!(command, Command::Members(_)));
+        let mut registered = self.register_encoded(is_freed, context, |request_id| {
             let caller = self.caller(&command, context)?;
             Ok(envelope::encode(&Envelope { request_id, caller, client: context.client, command }))
-        })
+        })?;
+        registered.0.is_proposal = !changes_members;
+        Ok(registered)
     }
 
     fn register_encoded(
@@ -315,13 +321,16 @@ impl<R: Runtime> Node<R> {
     }
 }
 
+/// What a request is called in the log, and in etcd's metrics.
+type RequestKind = (&'static str, Option<Operation>);
+
 pub(super) type Registered<'a, R> = (PendingRequest<'a, R>, Bytes, oneshot::Receiver<Applied>);
 
 /// Removes the pending proposal on drop, also if the request is cancelled.
 pub(super) struct PendingRequest<'a, R: Runtime> {
     node: &'a Node<R>,
     request_id: RequestId,
-    /// Whether a client's command goes to the log.
+    /// Whether a client's command goes to the log. As in etcd, a change of members does not count.
     is_proposal: bool,
     write: Option<TrackedWrite>,
 }

@@ -132,15 +132,12 @@ impl<R: Runtime> Node<R> {
 
     /// Maintenance.HashKV, for root (etcd:MA9). Errors: Compacted, FutureRev; as those of [`Node::permit_admin`].
     pub async fn hash_kv(&self, revision: i64, context: RequestContext) -> Result<(HashKv, Header), Error> {
-        let (hash, header) = self
-            .hash_view(context, &self.inner.metrics.hash_seconds, move |view| view.hash_kv(revision))
-            .await?;
-        Ok((hash?, header))
+        self.hash_view(context, &self.inner.metrics.hash_seconds, move |view| view.hash_kv(revision)).await
     }
 
     /// Maintenance.Hash, for root (etcd:MA8): a hash of all records. Errors as those of [`Node::permit_admin`].
     pub async fn hash_all(&self, context: RequestContext) -> Result<(u32, Header), Error> {
-        self.hash_view(context, &self.inner.metrics.full_hash_seconds, |view| view.hash_records()).await
+        self.hash_view(context, &self.inner.metrics.full_hash_seconds, |view| Ok(view.hash_records())).await
     }
 
     /// Hashes the state on a thread for blocking work, because that takes long.
@@ -148,14 +145,15 @@ impl<R: Runtime> Node<R> {
         &self,
         context: RequestContext,
         seconds: &Histogram,
-        hash: impl FnOnce(View) -> T + Send + 'static,
+        hash: impl FnOnce(View) -> Result<T, Error> + Send + 'static,
     ) -> Result<(T, Header), Error> {
         self.permit_admin(context)?;
         let view = if self.is_behind_shown() { self.read_barrier(context).await? } else { self.view() };
         let header = self.header(view.revision());
         let began = R::now();
         let hash = R::spawn_blocking("hash", move || SideJob::Maintenance.call(|| hash(view))).await;
+        let hash = hash.ok().and_then(Result::ok).ok_or(Error::Stopped)??;
         seconds.observe_time(R::now() - began);
-        hash.ok().and_then(Result::ok).map(|hash| (hash, header)).ok_or(Error::Stopped)
+        Ok((hash, header))
     }
 }

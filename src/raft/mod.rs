@@ -105,6 +105,7 @@ struct RaftMember<R: Runtime> {
     snapshot_given_up: Mutex<Option<Instant>>,
     /// Locked while a change of the membership is appended.
     member_change: tokio::sync::Mutex<()>,
+    promotions: membership::Promotions,
     change_rules: std::sync::Mutex<ChangeRules>,
     /// Replacements of members that have lost their data, while this member leads.
     replacements: Mutex<membership::Replacements>,

@@ -178,6 +178,7 @@ impl<R: Runtime> Consensus<R> {
             installation: tokio::sync::Mutex::new(()),
             snapshot_given_up: Mutex::default(),
             member_change: tokio::sync::Mutex::new(()),
+            promotions: Default::default(),
             change_rules: config.change_rules.into(),
             replacements: Mutex::default(),
             node_handler: OnceLock::new(),

@@ -39,7 +39,7 @@ impl<R: Runtime> Store<R> {
             return Err(io::Error::other("the member has stopped while a snapshot waited for a save"));
         }
         let mut tables = self.tables.lock().await;
-        let (view, began) = (state.view(), R::now());
+        let view = state.view();
         // Requests read the old state until the new one is published.
         let old_tables = tables.claims();
         loop {
@@ -57,7 +57,6 @@ impl<R: Runtime> Store<R> {
             }
             R::sleep(FULL_DISK_PAUSE).await;
         }
-        self.metrics.install_seconds.observe_time(R::now() - began);
         self.replace_state(state, position, membership);
         drop(old_tables);
         self.step(Event::Installed);

@@ -3,35 +3,28 @@
 use std::sync::Mutex;
 
 use super::Store;
-use super::apply_times::ApplyTimes;
-use crate::metrics::{Counter, Histogram, Page};
+use crate::metrics::{Counter, Histogram, OutcomeTimes, Page};
 use crate::runtime::{Runtime, WallTime, lock};
-use crate::types::Gauges;
+use crate::types::{Gauges, Operation};
 
 pub(super) struct Metrics {
-    pub apply_times: ApplyTimes,
-    /// Batches of log entries that took too long to apply.
-    pub slow_batches: Counter,
+    pub apply_times: OutcomeTimes,
     /// Records removed after compactions.
     pub removed_records: Counter,
     /// Milliseconds of each step of a removal, and of all its steps with their pauses.
     pub removal_steps: Histogram,
     pub removals: Histogram,
     pub last_removal: Mutex<WallTime>,
-    /// Seconds that storing a received snapshot takes.
-    pub install_seconds: Histogram,
 }
 
 impl Default for Metrics {
     fn default() -> Self {
         Metrics {
-            apply_times: ApplyTimes::default(),
-            slow_batches: Counter::default(),
+            apply_times: OutcomeTimes::new(Operation::NAMES, || Histogram::doubling(0.0001, 20)),
             removed_records: Counter::default(),
             removal_steps: Histogram::doubling(1.0, 13),
             removals: Histogram::doubling(100.0, 14),
             last_removal: Mutex::default(),
-            install_seconds: Histogram::doubling(0.1, 10),
         }
     }
 }
@@ -54,8 +47,6 @@ impl<R: Runtime> Store<R> {
             .value(self.ask(|schedule| schedule.saves().is_failing));
         page.counter("etcd_debugging_mvcc_db_compaction_keys_total", "Records removed after compactions.")
             .value(metrics.removed_records.get());
-        page.counter("etcd_server_slow_apply_total", "Batches of log entries that took too long to apply.")
-            .value(metrics.slow_batches.get());
         let help = "Time for which a step of a compaction holds up writes.";
         page.histogram("etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds", help)
             .distribution(&[], &metrics.removal_steps);
@@ -74,11 +65,8 @@ impl<R: Runtime> Store<R> {
             "1 while a received snapshot is installed.",
         )
         .value(self.is_installing());
-        page.histogram(
-            "etcd_snap_db_save_total_duration_seconds",
-            "Time that storing a received snapshot takes.",
-        )
-        .distribution(&[], &metrics.install_seconds);
-        metrics.apply_times.add_to(page);
+        let family =
+            page.histogram("etcd_server_apply_duration_seconds", "Time that applying a request takes.");
+        metrics.apply_times.add_to(family, "op", &[("version", "v3")]);
     }
 }

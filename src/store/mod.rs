@@ -15,7 +15,6 @@
 
 mod applied_index;
 mod apply;
-mod apply_times;
 pub mod checkpoint;
 mod cluster;
 pub mod codec;

@@ -1,5 +1,7 @@
 //! The receivers of applied entries and of new views, which the node implements.
 
+use std::time::Duration;
+
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -40,6 +42,8 @@ pub(crate) trait ApplySink: Send + Sync + 'static {
     }
     /// The entry at `index` was executed, and has led to `state`. Its batch follows. For metrics and the log.
     fn executed(&self, _state: &State, _index: u64, _envelope: &Envelope, _applied: &Applied) {}
+    /// Applying a client's command has taken this long. For metrics.
+    fn took(&self, _time: Duration) {}
     /// The state's digest after the log entry at `index`, where all members note theirs.
     fn noted(&self, _index: u64, _digest: Digest) {}
     /// A committed command will have this response. Its batch follows after a large delete.

@@ -20,6 +20,7 @@ pub mod limits;
 mod log;
 mod member;
 mod open_error;
+mod operation;
 mod raise;
 mod range_tree;
 mod records;
@@ -53,6 +54,7 @@ pub(crate) use key_value::{
 pub use log::{LogEntry, LogPosition, Payload, Vote};
 pub use member::{ClusterVersion, Downgrade, DowngradeStep, Member, MemberChange};
 pub use open_error::OpenError;
+pub(crate) use operation::Operation;
 pub use raise::Raise;
 pub(crate) use range_tree::RangeTree;
 pub use records::{Alarm, AlarmCause, AlarmChange, AlarmKind, LeaseRecord, Outcome, RetryRecord};

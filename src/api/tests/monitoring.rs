@@ -165,6 +165,16 @@ fn a_monitoring_port_needs_no_quorum() {
             response.contains("[-]linearizable_read failed: etcdserver: request timed out\n"),
             "{response}"
         );
+        member.kv().await.range(get("a")).await.expect_err("no quorum");
+        let page = metrics(&address).await;
+        for (metric, count) in [
+            ("etcd_server_slow_read_indexes_total", 2.0),
+            ("etcd_server_read_indexes_failed_total", 0.0),
+            ("etcd_server_request_duration_seconds_count{success=\"false\",type=\"Range\"}", 1.0),
+            ("etcd_mvcc_range_total", 0.0),
+        ] {
+            assert_eq!(value(&page, metric), count, "{metric}");
+        }
         assert!(http1(&address, "GET /version").await.starts_with("HTTP/1.1 404 "));
         member.stop().await;
         server.await.expect("the server ends with its node");

@@ -86,12 +86,7 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> Result<(Vec<Member>, Header), Error> {
         self.permit_admin(context)?;
-        let promoted = self.change_members(MemberChange::Promote(id), context).await;
-        match &promoted {
-            Ok(_) => self.inner.metrics.promotions.increment(),
-            Err(error) => self.inner.metrics.failed_promotions.count([error.text()]),
-        }
-        promoted
+        self.change_members(MemberChange::Promote(id), context).await
     }
 
     async fn change_members(

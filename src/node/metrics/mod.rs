@@ -5,6 +5,7 @@ mod page;
 mod requests;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::sharing::slots::WorkSlots;
 use crate::metrics::{Calls, ClientVersions, Counter, Events, Histogram};
@@ -31,17 +32,13 @@ pub struct Metrics {
     /// The same checks by kind, name and result.
     checks: Events<3>,
     pub(super) requests: RequestTimes,
-    /// Effects of applied log entries.
+    /// Operations on keys and leases.
     pub(super) applied: AppliedCounts,
-    /// Ranges that were read outside of the log.
-    pub(super) reads: Counter,
-    /// Writes that were refused, or whose outcome did not arrive in time.
+    /// Writes that Raft has refused, or whose outcome did not arrive in time.
     pub(super) failed_proposals: Counter,
+    /// Linearizable reads that a new leader has interrupted, and others that got no read index in time.
     pub(super) failed_read_indexes: Counter,
     pub(super) late_read_indexes: Counter,
-    pub(super) promotions: Counter,
-    /// By the text of the error.
-    pub(super) failed_promotions: Events<1>,
     /// Events sent to watchers.
     pub(super) sent_events: Counter,
     /// Seconds that a hash of the history takes.
@@ -57,7 +54,7 @@ pub struct Metrics {
 
 impl Metrics {
     /// `is_extensive` also measures the time that gRPC calls take.
-    pub fn new(is_extensive: bool) -> Arc<Self> {
+    pub fn new(is_extensive: bool, slow_apply: Duration) -> Arc<Self> {
         Arc::new(Metrics {
             calls: Arc::new(Calls::new(is_extensive)),
             client_versions: ClientVersions::default(),
@@ -65,14 +62,11 @@ impl Metrics {
             health: Default::default(),
             last_checks: Events::default(),
             checks: Events::default(),
-            requests: RequestTimes::default(),
+            requests: RequestTimes::new(slow_apply),
             applied: AppliedCounts::default(),
-            reads: Counter::default(),
             failed_proposals: Counter::default(),
             failed_read_indexes: Counter::default(),
             late_read_indexes: Counter::default(),
-            promotions: Counter::default(),
-            failed_promotions: Events::default(),
             sent_events: Counter::default(),
             hash_seconds: Histogram::doubling(0.01, 15),
             full_hash_seconds: Histogram::doubling(0.01, 15),

@@ -9,7 +9,7 @@ use crate::metrics::{Family, Page};
 use crate::node::Node;
 use crate::runtime::{DROPPED_LOG_LINES, ProcessUsage, Runtime, SideJob};
 use crate::state::View;
-use crate::transport::tls::validity_in_use;
+use crate::transport::tls::{expiries, file_conditions};
 use crate::types::limits::ETCD_VERSION;
 use crate::types::{ClusterVersion, Gauges};
 
@@ -25,19 +25,29 @@ impl<R: Runtime> Node<R> {
         self.inner.v2.iter().for_each(|hub| hub.metrics(&mut page));
         self.add_server(&mut page, &view, &gauges);
         add_store(&mut page, &view, &gauges);
-        add_own(&mut page, &view, &gauges);
-        let (certificates, nets) = (self.inner.config.certificates.iter(), self.secure_nets());
-        for (flag, seconds) in
-            certificates.filter_map(|file| Some((file.flag, validity_in_use(file, &nets)?.1)))
-        {
-            let help = "Unix time at which the certificate of the flag expires.";
-            page.gauge("etched_certificate_expiry_timestamp_seconds", help)
-                .labelled(&[("flag", flag)], seconds);
-        }
+        add_own(&mut page, &gauges);
+        self.inner.space.metrics(&mut page);
+        self.add_certificates(&mut page);
         if let Some(usage) = R::process_usage() {
             add_process(&mut page, &usage);
         }
         page
+    }
+
+    fn add_certificates(&self, page: &mut Page) {
+        let nets = self.secure_nets();
+        let help = "Unix time at which the first certificate or CRL of this kind in the flag's file expires.";
+        for expiry in expiries(&self.inner.config.certificates, &nets) {
+            page.gauge("etched_certificate_expiry_timestamp_seconds", help)
+                .labelled(&[("flag", expiry.file.flag), ("kind", expiry.kind.name())], expiry.validity.1);
+        }
+        for (flag, is_usable) in file_conditions(&nets) {
+            page.gauge(
+                "etched_tls_file_unusable",
+                "1 if the member could not start with the flag's file as it is now.",
+            )
+            .labelled(&[("flag", flag)], !is_usable);
+        }
     }
 
     fn add_server(&self, page: &mut Page, view: &View, gauges: &Gauges) {
@@ -72,9 +82,6 @@ impl Metrics {
         self.client_versions.add_to(page);
         self.applied.add_to(page);
         self.requests.add_to(page);
-        let (ranges, txns) = (self.reads.get() + self.applied.ranges.get(), self.applied.txns.get());
-        page.counter("etcd_mvcc_range_total", "Ranges read, those of transactions included.").value(ranges);
-        page.counter("etcd_mvcc_txn_total", "Transactions with more than one operation.").value(txns);
         let [successes, failures] = &self.health;
         page.counter("etcd_server_health_success", "Requests for /health that found the member healthy.")
             .value(successes.get());
@@ -89,14 +96,10 @@ impl Metrics {
             .events(["type", "name", "status"], &self.checks);
         let failed = "Writes that were refused or had no outcome in time.";
         page.counter("etcd_server_proposals_failed_total", failed).value(self.failed_proposals.get());
-        let failed = "Linearizable reads that found no leader.";
+        let failed = "Linearizable reads that a change of leader has interrupted.";
         page.counter("etcd_server_read_indexes_failed_total", failed).value(self.failed_read_indexes.get());
-        let late = "Linearizable reads for which this member did not catch up in time.";
+        let late = "Linearizable reads that got no read index in time.";
         page.counter("etcd_server_slow_read_indexes_total", late).value(self.late_read_indexes.get());
-        page.counter("etcd_server_learner_promote_successes", "Learners promoted through this member.")
-            .value(self.promotions.get());
-        page.counter("etcd_server_learner_promote_failures", "Refused promotions of learners by reason.")
-            .events(["Reason"], &self.failed_promotions);
         page.counter("etcd_debugging_mvcc_events_total", "Events sent to watchers.")
             .value(self.sent_events.get());
         page.histogram("etcd_mvcc_hash_rev_duration_seconds", "Time that a hash of the history takes.")
@@ -137,18 +140,13 @@ fn add_store(page: &mut Page, view: &View, gauges: &Gauges) {
     gauge("etcd_debugging_mvcc_watcher_total", "Watchers.", "watch.watchers");
     let help = "Watchers that catch up from history.";
     gauge("etcd_debugging_mvcc_slow_watcher_total", help, "watch.lagging_watchers");
-    gauge("etcd_debugging_mvcc_pending_events_total", "Messages for watchers.", "watch.queued_messages");
+    gauge("etcd_debugging_mvcc_pending_events_total", "Events that wait to be sent.", "watch.queued_events");
 }
 
 /// Metrics that only Etched has.
-fn add_own(page: &mut Page, view: &View, gauges: &Gauges) {
+fn add_own(page: &mut Page, gauges: &Gauges) {
     page.gauge("etched_build_info", "The version of Etched, in the label.")
         .labelled(&[("version", env!("CARGO_PKG_VERSION"))], true);
-    page.counter(
-        "etched_lease_clock_seconds_total",
-        "Time by which leases expire. It stands without a leader.",
-    )
-    .value(view.leases().clock() as f64 / 1000.0);
     for gauge in gauges.iter() {
         let kind = gauge.name.strip_prefix("node.").and_then(|name| name.strip_suffix("_budget_bytes"));
         let Some(kind) = kind else { continue };

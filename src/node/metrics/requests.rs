@@ -1,48 +1,46 @@
 //! The time that requests take, by type and by stage.
 
-use crate::metrics::{Histogram, Page};
-use crate::runtime::Instant;
+use std::time::Duration;
 
-/// Types of requests: as the log names them, and as etcd's metric does.
-const TYPES: [(&str, &str); 7] = [
-    ("put", "Put"),
-    ("range", "Range"),
-    ("transaction", "Txn"),
-    ("delete range", "DeleteRange"),
-    ("lease grant", "LeaseGrant"),
-    ("lease revoke", "LeaseRevoke"),
-    ("compaction", "Compaction"),
-];
+use crate::metrics::{Counter, Histogram, OutcomeTimes, Page};
+use crate::runtime::Instant;
+use crate::types::Operation;
 
 /// Stages of requests. A write has two if the leader reports its commit before this member has applied it.
 const STAGES: [&str; 5] = ["commit and apply", "read index", "read keys", "commit", "apply"];
 
 /// Seconds from the start of a request in the node to its outcome.
 pub struct RequestTimes {
-    types: [Outcomes; TYPES.len()],
+    types: OutcomeTimes,
     stages: [Histogram; STAGES.len()],
     /// The stage `read keys` in etcd's buckets: those that failed, and those that succeeded.
     reads: [Histogram; 2],
-}
-
-struct Outcomes {
-    succeeded: Histogram,
-    failed: Histogram,
-}
-
-impl Default for RequestTimes {
-    fn default() -> Self {
-        let outcomes =
-            || Outcomes { succeeded: Histogram::milliseconds(), failed: Histogram::milliseconds() };
-        let stages = std::array::from_fn(|_| Histogram::doubling(0.000_125, 17));
-        let reads = std::array::from_fn(|_| Histogram::doubling(0.0001, 20));
-        RequestTimes { types: std::array::from_fn(|_| outcomes()), stages, reads }
-    }
+    /// Reads and applied commands that took longer than `slow_after`.
+    slow: Counter,
+    slow_after: Duration,
 }
 
 impl RequestTimes {
-    /// Counts a request with the name `work`. `stages` have their names and ends. Types without a histogram are ignored.
-    pub fn observe(&self, work: &str, is_success: bool, begin: Instant, stages: &[(&str, Instant)]) {
+    pub fn new(slow_after: Duration) -> Self {
+        RequestTimes {
+            types: OutcomeTimes::new(Operation::NAMES, Histogram::milliseconds),
+            stages: std::array::from_fn(|_| Histogram::doubling(0.000_125, 17)),
+            reads: std::array::from_fn(|_| Histogram::doubling(0.0001, 20)),
+            slow: Counter::default(),
+            slow_after,
+        }
+    }
+
+    /// Counts a whole request.
+    pub fn observe(&self, operation: Operation, is_success: bool, time: Duration) {
+        self.types.observe(operation as usize, is_success, time);
+        if matches!(operation, Operation::Range | Operation::ReadonlyTxn) {
+            self.note_if_slow(time);
+        }
+    }
+
+    /// Counts the stages of a request, which have their names and ends.
+    pub fn observe_stages(&self, is_success: bool, begin: Instant, stages: &[(&str, Instant)]) {
         let mut last = begin;
         for (stage, end) in stages {
             let at = STAGES.iter().position(|known| known == stage).expect("a known stage");
@@ -52,9 +50,12 @@ impl RequestTimes {
             }
             last = *end;
         }
-        if let Some(at) = TYPES.iter().position(|(known, _)| *known == work) {
-            let Outcomes { succeeded, failed } = &self.types[at];
-            if is_success { succeeded } else { failed }.observe_time(last - begin);
+    }
+
+    /// Takes the time of a read, or of applying a command.
+    pub fn note_if_slow(&self, time: Duration) {
+        if time > self.slow_after {
+            self.slow.increment();
         }
     }
 
@@ -70,12 +71,8 @@ impl RequestTimes {
             family.distribution(&[("success", success)], times);
         }
         let family = page.histogram("etcd_server_request_duration_seconds", "Time that requests take.");
-        for ((_, name), Outcomes { succeeded, failed }) in TYPES.iter().zip(&self.types) {
-            for (success, times) in [("true", succeeded), ("false", failed)] {
-                if !times.is_empty() {
-                    family.distribution(&[("type", name), ("success", success)], times);
-                }
-            }
-        }
+        self.types.add_to(family, "type", &[]);
+        let help = "Reads and applied writes that took longer than --warning-apply-duration.";
+        page.counter("etcd_server_slow_apply_total", help).value(self.slow.get());
     }
 }

@@ -20,14 +20,14 @@ use self::at_leader::Served;
 use self::turns::ReadTurn;
 use super::Node;
 use super::api::{Header, RequestContext};
-use crate::metrics::Counter;
 use crate::raft::CallError;
 use crate::runtime::{Either, Instant, Runtime, select};
 use crate::state::{Applied, ReadSet, View};
 use crate::store::Caching;
 use crate::types::limits::{MAX_TXN_OPS, request_timeout_ms};
 use crate::types::{
-    Command, Error, KeyValue, RangeRequest, RangeResponse, Reads, RequestOp, Steps, TxnRequest, TxnResponse,
+    Command, Error, KeyValue, Operation, RangeRequest, RangeResponse, Reads, RequestOp, Steps, TxnRequest,
+    TxnResponse,
 };
 
 /// Whether a read-only transaction needs no read index: all its ranges are serializable (etcd:T9).
@@ -52,6 +52,7 @@ impl<R: Runtime> Node<R> {
     ) -> Result<(RangeResponse, Header), Error> {
         let view = self.view_for(ReadSet::Range(&request), request.serializable, context).await?;
         view.permit_range(context.login, &request.range)?;
+        self.inner.metrics.applied.count_range();
         let header = self.header(view.revision());
         let mut response = self.read_whole(view.clone(), &request, context).await?;
         if !response.keys_only && !response.kvs.iter().all(KeyValue::is_loaded) {
@@ -87,7 +88,13 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> Result<(TxnResponse, Header), Error> {
         match self.view_or_response(ReadSet::Txn(&request), is_serializable(&request), context).await? {
-            Served::Here(view) => self.read_txn_in(view, request, context).await,
+            Served::Here(view) => {
+                // As in etcd, the time begins after the read index.
+                let begin = R::now();
+                let read = self.read_txn_in(view, request, context).await;
+                self.inner.metrics.requests.observe(Operation::ReadonlyTxn, read.is_ok(), R::now() - begin);
+                read
+            }
             Served::ByLeader(response, header) => Ok((*response, header)),
         }
     }
@@ -106,14 +113,9 @@ impl<R: Runtime> Node<R> {
         let direct =
             self.read_briefly(ops, |steps| view.try_txn(&request, max_records, Reads::Cached, steps)).await;
         let response = match direct {
-            Some(Ok(response)) => response?,
+            Some(Ok(response)) => self.counted(&request, response)?,
             _ => Box::pin(self.read_txn_apart(view.clone(), request, direct.is_some(), context)).await?,
         };
-        if response.responses.len() > 1 {
-            // The first range was counted with the view.
-            self.inner.metrics.reads.add_size(response.responses.len() - 1);
-            self.inner.metrics.applied.txns.increment();
-        }
         mutant!(TxnHeaderNewerThanRead if self.view().revision() > view.revision() => let view = self.view());
         Ok((response, self.header(view.revision())))
     }
@@ -133,13 +135,22 @@ impl<R: Runtime> Node<R> {
                 Steps::within(DIRECT_STEPS, read).transpose()
             });
             if let Some(response) = read.await? {
-                return response;
+                return self.counted(&subject.1, response);
             }
         }
         let read = self.read_with_values(context, subject, |(view, request, max_records)| {
             view.try_txn(request, *max_records, Reads::Blocking, &mut Steps::unlimited())
         });
-        read.await?.0
+        let (response, (_, request, _)) = read.await?;
+        self.counted(&request, response)
+    }
+
+    fn counted(
+        &self,
+        request: &TxnRequest,
+        response: Result<TxnResponse, Error>,
+    ) -> Result<TxnResponse, Error> {
+        response.inspect(|response| self.inner.metrics.applied.count_read_txn(request, response))
     }
 
     /// Reads the ranges of a transaction that this member has applied. Errors: Timeout, Stopped,
@@ -237,19 +248,24 @@ impl<R: Runtime> Node<R> {
     ) -> Result<View, Error> {
         let (consensus, metrics, deadline) =
             (&self.inner.consensus, &self.inner.metrics, self.deadline(context));
-        let fail = |error, timeouts: &Counter| {
+        let fail = |error| {
             if error != CallError::Stopped {
                 sometimes!("a linearizable read finds no leader in time");
-                timeouts.increment();
             }
             self.call_error(error, context)
         };
         let mut read_index;
         // Each wait ends at the deadline by itself, so that most reads need only one timer.
         let preview = loop {
-            let term = consensus.applied_term();
+            let (term, leader_changes) = (consensus.applied_term(), consensus.leader_changes());
             let index = consensus.read_index(deadline).await;
-            let index = index.map_err(|error| fail(error, &metrics.failed_read_indexes))?;
+            if consensus.leader_changes() != leader_changes {
+                // etcd fails such a read. Here it has gone on with the new leader.
+                metrics.failed_read_indexes.increment();
+            } else if index.is_err_and(|error| error != CallError::Stopped) {
+                metrics.late_read_indexes.increment();
+            }
+            let index = index.map_err(fail)?;
             read_index = index;
             if buggify!("slow read") {
                 R::sleep_until(deadline.min(R::now() + Duration::from_millis(50))).await;
@@ -262,7 +278,7 @@ impl<R: Runtime> Node<R> {
             match select(consensus.reaches(index, term, deadline), previewed).await {
                 Either::First(Ok(false)) => {}
                 Either::First(Ok(true)) => break None,
-                Either::First(Err(error)) => return Err(fail(error, &metrics.late_read_indexes)),
+                Either::First(Err(error)) => return Err(fail(error)),
                 Either::Second(preview) => break Some(preview),
             }
         };
@@ -286,7 +302,6 @@ impl<R: Runtime> Node<R> {
         serializable: bool,
         context: RequestContext,
     ) -> Result<View, Error> {
-        self.inner.metrics.reads.increment();
         if serializable && !self.is_behind_shown() {
             return Ok(self.view());
         }

@@ -10,7 +10,7 @@ use crate::node::sharing::Origin;
 use crate::node::sharing::budget::{Permit, Revoked};
 use crate::runtime::{Instant, Runtime};
 use crate::state::{RangeWalk, ReadSet, View, is_cut};
-use crate::types::{Error, Hold, KeyValue, RangeRequest, SortOrder, SortTarget};
+use crate::types::{Error, Hold, KeyValue, Operation, RangeRequest, SortOrder, SortTarget};
 
 /// The steps in one turn, which takes some hundred microseconds.
 const SCAN_STEPS: usize = 2048;
@@ -93,7 +93,8 @@ impl<R: Runtime> Node<R> {
         measure: impl Fn(&KeyValue) -> usize,
     ) -> Result<(MeasuredRange, Header), Error> {
         let begin = R::now();
-        let view = self.view_for(ReadSet::Range(request), request.serializable, context).await?;
+        let view = self.view_for(ReadSet::Range(request), request.serializable, context).await;
+        let view = view.inspect_err(|_| self.count_unread_range(false, begin))?;
         self.measure_in(view, begin, request, context, measure).await
     }
 
@@ -105,12 +106,21 @@ impl<R: Runtime> Node<R> {
         measure: impl Fn(&KeyValue) -> usize,
     ) -> Result<Served<(MeasuredRange, Header)>, Error> {
         let begin = R::now();
-        Ok(match self.view_or_response(ReadSet::Range(request), request.serializable, context).await? {
+        let served = self.view_or_response(ReadSet::Range(request), request.serializable, context).await;
+        Ok(match served.inspect_err(|_| self.count_unread_range(false, begin))? {
             Served::Here(view) => {
                 Served::Here(self.measure_in(view, begin, request, context, measure).await?)
             }
-            Served::ByLeader(response, header) => Served::ByLeader(response, header),
+            Served::ByLeader(response, header) => {
+                self.count_unread_range(true, begin);
+                Served::ByLeader(response, header)
+            }
         })
+    }
+
+    /// Counts a range that has ended before this member read any key.
+    fn count_unread_range(&self, is_success: bool, begin: Instant) {
+        self.inner.metrics.requests.observe(Operation::Range, is_success, R::now() - begin);
     }
 
     async fn measure_in(
@@ -122,16 +132,19 @@ impl<R: Runtime> Node<R> {
         measure: impl Fn(&KeyValue) -> usize,
     ) -> Result<(MeasuredRange, Header), Error> {
         let confirmed = R::now();
-        view.permit_range(context.login, &request.range)?;
+        view.permit_range(context.login, &request.range)
+            .inspect_err(|_| self.count_unread_range(false, begin))?;
+        self.inner.metrics.applied.count_range();
         let header = self.header(view.revision());
         let in_key_order = request.sort_target == SortTarget::Key && request.sort_order != SortOrder::Descend;
         let range = if in_key_order {
-            measured(self, &view, request, measure).await?
+            measured(self, &view, request, measure).await
         } else {
-            Box::pin(self.sorted(view, request, context, measure)).await?
+            Box::pin(self.sorted(view, request, context, measure)).await
         };
-        self.note_time("range", true, begin, &[("read index", confirmed), ("read keys", R::now())]);
-        Ok((range, header))
+        let stages = [("read index", confirmed), ("read keys", R::now())];
+        self.note_time(("range", Some(Operation::Range)), range.is_ok(), begin, &stages);
+        Ok((range?, header))
     }
 
     /// KV.RangeStream: a range in ascending order of its sort target. A sort target other than the key needs
@@ -147,6 +160,7 @@ impl<R: Runtime> Node<R> {
         }
         let view = self.view_for(ReadSet::Range(request), request.serializable, context).await?;
         view.permit_range(context.login, &request.range)?;
+        self.inner.metrics.applied.count_range();
         let header = self.header(view.revision());
         let walk = Box::new(view.walk(request)?);
         Ok((RangeScan::Walk { walk, limit: request.limit, found: 0 }, header))

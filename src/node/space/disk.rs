@@ -8,7 +8,9 @@ pub struct DiskWatch {
 }
 
 /// The volume of the data directory or of the log.
+#[derive(Clone, Copy)]
 pub struct Volume {
+    /// `u64::MAX` if the file system does not tell.
     pub free_bytes: u64,
     /// What the log and the checkpoint need while writes are refused.
     pub reserve_bytes: u64,

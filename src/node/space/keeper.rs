@@ -11,7 +11,7 @@ use crate::node::api::RequestContext;
 use crate::node::published::Published;
 use crate::node::sharing::budgets::Budgets;
 use crate::runtime::sync::atomic::Ordering;
-use crate::runtime::{Disk, Either, Instant, Runtime, fit_to_volume, select};
+use crate::runtime::{Disk, Either, Instant, Runtime, fit_to_volume, lock, select};
 use crate::state::watch::SharedHub;
 use crate::store::wal;
 use crate::types::{AlarmCause, AlarmKind};
@@ -105,6 +105,7 @@ impl<R: Runtime> Keeper<'_, R> {
         if volumes.iter().any(|volume| volume.free_bytes < 2 * volume.reserve_bytes) {
             self.guard.consensus.note_short_disk();
         }
+        *lock(&self.guard.space.volumes) = Some(volumes);
         disk.is_low(&volumes)
     }
 

@@ -13,17 +13,20 @@ mod usage;
 
 use std::sync::Arc;
 
+use disk::Volume;
 use guard::SpaceGuard;
 use keeper::Keeper;
 use memory::Memory;
 pub(super) use memory::Promise;
 
 use super::Node;
+use crate::metrics::Page;
 use crate::node::sharing::budget::Budget;
 use crate::node::sharing::slots::WorkSlots;
 use crate::runtime::channel::Notify;
+use crate::runtime::sync::Mutex;
 use crate::runtime::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use crate::runtime::{Runtime, select};
+use crate::runtime::{Runtime, lock, select};
 use crate::state::View;
 use crate::store::checkpoint::Cache;
 use crate::types::UserId;
@@ -47,6 +50,8 @@ pub(super) struct Space {
     has_exceeded: AtomicBool,
     /// Whether the machine runs short of memory or disk.
     is_machine_short: AtomicBool,
+    /// The volumes of the data and of the log, as last measured.
+    volumes: Mutex<Option<[Volume; 2]>>,
     pub memory: Memory,
     /// Wakes the keeper when the store grows beyond the quota, or memory becomes low.
     exceeded: Notify,
@@ -76,6 +81,7 @@ impl Space {
             is_refusing: AtomicBool::new(view.is_out_of_space()),
             has_exceeded: AtomicBool::new(false),
             is_machine_short: AtomicBool::new(false),
+            volumes: Mutex::new(None),
             memory: Memory::new(view, R::memory(), cache, reads),
             exceeded: Notify::new(),
             growth_until_look: AtomicU64::new(0),
@@ -125,6 +131,25 @@ impl Space {
     /// Whether a store of `used` bytes is so small that an alarm because of the quota ends.
     fn is_released(&self, used: u64) -> bool {
         used < self.quota / 100 * RELEASE_PERCENT
+    }
+
+    /// Adds what is left of the disks and the memory, as far as the machine tells.
+    pub fn metrics(&self, page: &mut Page) {
+        let volumes = lock(&self.volumes).into_iter().flatten();
+        for (name, volume) in
+            ["data", "wal"].into_iter().zip(volumes).filter(|(_, it)| it.free_bytes < u64::MAX)
+        {
+            page.gauge("etched_disk_free_bytes", "Free space on the volume.")
+                .labelled(&[("volume", name)], volume.free_bytes);
+            page.gauge("etched_disk_reserve_bytes", "Free space below which the member raises NOSPACE.")
+                .labelled(&[("volume", name)], volume.reserve_bytes);
+        }
+        if let Some((available, reserve)) = self.memory.available_and_reserve() {
+            page.gauge("etched_memory_available_bytes", "Memory that the member can still take.")
+                .value(available);
+            page.gauge("etched_memory_reserve_bytes", "Memory that the member tries to keep free.")
+                .value(reserve);
+        }
     }
 
     /// Whether old revisions should be removed soon.

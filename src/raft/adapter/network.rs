@@ -26,7 +26,7 @@ use super::tie_break::TieBreak;
 use super::type_config::{self, Entry, EntryPayload, LogId, RaftVote, TypeConfig};
 use crate::raft::peer::{self, Link, LinkError, MAX_HEARTBEATS, Peers};
 use crate::runtime::channel::oneshot;
-use crate::runtime::{Either, Runtime, select, timeout};
+use crate::runtime::{Either, Instant, Runtime, select, timeout};
 use crate::store::Values;
 use crate::store::codec::log_end;
 use crate::store::codec::peer::{Purpose, Reply, Request};
@@ -59,6 +59,7 @@ pub struct PeerClient<R: Runtime> {
     heartbeats: VecDeque<Heartbeat>,
     /// The reply to the last message that stood in for a heartbeat.
     stand_in: Option<oneshot::Receiver<Result<Reply, LinkError>>>,
+    last_heartbeat: Option<Instant>,
 }
 
 struct Heartbeat {
@@ -99,7 +100,14 @@ impl<R: Runtime> Network<R> {
     }
 
     fn client(&self, target: u64, purpose: Purpose) -> PeerClient<R> {
-        PeerClient { network: self.clone(), target, purpose, heartbeats: VecDeque::new(), stand_in: None }
+        PeerClient {
+            network: self.clone(),
+            target,
+            purpose,
+            heartbeats: VecDeque::new(),
+            stand_in: None,
+            last_heartbeat: None,
+        }
     }
 }
 
@@ -220,10 +228,8 @@ impl<R: Runtime> PeerClient<R> {
         last: Option<LogId>,
     ) -> AppendOutcome<R> {
         let outcome = reply.map_err(link_error).and_then(|reply| append_outcome(reply, previous, last));
-        match &outcome {
-            Ok(Ok(Some(matched))) => self.acknowledged(matched.index)?,
-            Ok(_) => {}
-            Err(_) => self.count_failure(),
+        if let Ok(Ok(Some(matched))) = &outcome {
+            self.acknowledged(matched.index)?;
         }
         outcome
     }
@@ -243,8 +249,12 @@ impl<R: Runtime> PeerClient<R> {
         ))
     }
 
-    fn count_failure(&self) {
-        self.network.peers.failed_heartbeats.add_size(usize::from(self.purpose == Purpose::Control));
+    /// Counts a heartbeat that is late by etcd's measure.
+    fn note_heartbeat(&mut self, interval: Duration) {
+        let now = R::now();
+        if self.last_heartbeat.replace(now).is_some_and(|last| now - last > 2 * interval) {
+            self.network.peers.late_heartbeats.increment();
+        }
     }
 
     /// Notes that the peer has the log up to `index`. Fails if it is too far behind for more entries.
@@ -306,7 +316,10 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
         S: Stream<Item = AppendEntriesRequest<TypeConfig<R>>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
-            let link = self.append_link().map_err(link_error).inspect_err(|_| self.count_failure())?;
+            if self.purpose == Purpose::Control {
+                self.note_heartbeat(option.hard_ttl());
+            }
+            let link = self.append_link().map_err(link_error)?;
             if self.purpose == Purpose::Control
                 && let Some(rpc) = input.next().await
             {

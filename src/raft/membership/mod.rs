@@ -21,6 +21,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::raft::Precondition;
 
+use crate::metrics::{Counter, Events, Page};
 use crate::raft::adapter::type_config::{self, EntryPayload, Membership, Proposal, StoredMembership};
 use crate::raft::leader_call::{Call, Miss, ProposalError};
 use crate::raft::view::Leader;
@@ -142,6 +143,30 @@ impl<R: Runtime> Consensus<R> {
     }
 }
 
+/// The promotions of learners that this member has decided as the leader.
+#[derive(Default)]
+pub(super) struct Promotions {
+    succeeded: Counter,
+    /// By the text of the error.
+    refused: Events<1>,
+}
+
+impl Promotions {
+    fn count(&self, outcome: &Outcome) {
+        match outcome {
+            Ok(_) => self.succeeded.increment(),
+            Err(error) => self.refused.count([error.text()]),
+        }
+    }
+
+    pub fn metrics(&self, page: &mut Page) {
+        page.counter("etcd_server_learner_promote_successes", "Learners that this leader has promoted.")
+            .value(self.succeeded.get());
+        page.counter("etcd_server_learner_promote_failures", "Promotions that it has refused, by reason.")
+            .events(["Reason"], &self.refused);
+    }
+}
+
 impl<R: Runtime> RaftMember<R> {
     /// Appends a change on this member, if `ticket` is valid.
     pub async fn change_members(&self, envelope: &Bytes, ticket: Ticket) -> Result<Outcome, Refusal> {
@@ -153,6 +178,9 @@ impl<R: Runtime> RaftMember<R> {
         while self.leadership.current() == Some(own) && R::now() < deadline && !self.is_stopped() {
             let admission = self.tickets.admit(ticket).await?;
             if let Some(outcome) = self.try_change(&change, envelope, ticket.term).await {
+                if let (MemberChange::Promote(_), Ok(outcome)) = (&change, &outcome) {
+                    self.promotions.count(outcome);
+                }
                 return outcome;
             }
             drop(admission);

@@ -367,7 +367,11 @@ where
             }
             let reply = self.while_alive(handler.handle(request), &mut early).await?;
             match &reply {
-                Reply::Installed(_) => transfer.take().into_iter().for_each(SnapshotTransfer::succeeded::<R>),
+                Reply::Installed(_) => {
+                    if let Some(took) = transfer.take().map(SnapshotTransfer::succeeded::<R>) {
+                        self.roster.traffic.saved_snapshots.observe_time(took);
+                    }
+                }
                 Reply::Failed(_) => transfer = None,
                 _ => {}
             }

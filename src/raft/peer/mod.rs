@@ -124,8 +124,8 @@ pub(super) struct Peers<R: Runtime> {
     pub net: SecureNet<R>,
     pub roster: Arc<Roster<R>>,
     links: Mutex<Links>,
-    /// Heartbeats that were not sent, or whose connection broke.
-    pub failed_heartbeats: Counter,
+    /// Heartbeats that were sent more than two intervals after the one before.
+    pub late_heartbeats: Counter,
     /// Requests with entries.
     pub received_appends: Counter,
     quorum: Mutex<quorum::Quorum>,
@@ -133,8 +133,8 @@ pub(super) struct Peers<R: Runtime> {
 
 impl<R: Runtime> Peers<R> {
     pub fn new(local: LocalMember, net: SecureNet<R>, roster: Arc<Roster<R>>) -> Arc<Self> {
-        let (links, failed_heartbeats, received_appends, quorum) = Default::default();
-        Arc::new(Peers { local, net, roster, links, failed_heartbeats, received_appends, quorum })
+        let (links, late_heartbeats, received_appends, quorum) = Default::default();
+        Arc::new(Peers { local, net, roster, links, late_heartbeats, received_appends, quorum })
     }
 
     /// The link to `member` for `purpose`. Errors when no address is known.
@@ -263,9 +263,9 @@ impl<R: Runtime> Peers<R> {
         }
         page.counter(
             "etcd_server_heartbeat_send_failures_total",
-            "Heartbeats of this leader that did not get through.",
+            "Heartbeats that this leader has sent late, because it was overloaded.",
         )
-        .value(self.failed_heartbeats.get());
+        .value(self.late_heartbeats.get());
         self.roster.traffic.metrics(page);
     }
 

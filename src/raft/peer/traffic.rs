@@ -8,8 +8,17 @@ use crate::metrics::{Counter, Histogram, Page};
 use crate::runtime::{Instant, Runtime, lock};
 
 /// The traffic with each member since the start.
-#[derive(Default)]
-pub(in crate::raft) struct TrafficByMember(Mutex<BTreeMap<u64, Arc<Traffic>>>);
+pub(in crate::raft) struct TrafficByMember {
+    members: Mutex<BTreeMap<u64, Arc<Traffic>>>,
+    /// Seconds that receiving and storing a snapshot takes, from whichever member.
+    pub saved_snapshots: Histogram,
+}
+
+impl Default for TrafficByMember {
+    fn default() -> Self {
+        TrafficByMember { members: Mutex::default(), saved_snapshots: Histogram::doubling(0.1, 10) }
+    }
+}
 
 /// The traffic with one member, over all connections.
 pub(in crate::raft) struct Traffic {
@@ -85,11 +94,13 @@ impl SnapshotCounts {
 }
 
 impl SnapshotTransfer {
-    /// Counts the end of the transfer.
-    pub fn succeeded<R: Runtime>(mut self) {
+    /// Counts the end of the transfer, and returns its time.
+    pub fn succeeded<R: Runtime>(mut self) -> Duration {
         self.is_complete = true;
         self.counts.succeeded.increment();
-        self.counts.seconds.observe_time(R::now() - self.began);
+        let took = R::now() - self.began;
+        self.counts.seconds.observe_time(took);
+        took
     }
 }
 
@@ -104,19 +115,21 @@ impl Drop for SnapshotTransfer {
 impl TrafficByMember {
     /// The traffic with `member`.
     pub fn of(&self, member: u64) -> Arc<Traffic> {
-        lock(&self.0).entry(member).or_default().clone()
+        lock(&self.members).entry(member).or_default().clone()
     }
 
     /// Drops the metrics of removed members.
     pub fn forget(&self, is_removed: impl Fn(u64) -> bool) {
-        lock(&self.0).retain(|member, _| !is_removed(*member));
+        lock(&self.members).retain(|member, _| !is_removed(*member));
     }
 
     /// Adds the traffic with all members to the page.
     pub fn metrics(&self, page: &mut Page) {
-        for (member, traffic) in &*lock(&self.0) {
+        for (member, traffic) in &*lock(&self.members) {
             traffic.metrics(page, &format!("{member:x}"));
         }
+        page.histogram("etcd_snap_db_save_total_duration_seconds", "Time to receive and store a snapshot.")
+            .distribution(&[], &self.saved_snapshots);
     }
 }
 

@@ -137,6 +137,7 @@ impl<H: History> Hub<H> {
         gauges.add("watch.lagging_watchers", sessions().map(Session::lagging).sum());
         gauges.add("watch.due_watchers", self.due.len()).limit(watchers);
         gauges.add("watch.queued_messages", sessions().map(Session::queued_messages).sum());
+        gauges.add("watch.queued_events", sessions().map(Session::queued_events).sum());
         gauges.add("watch.queued_bytes", self.queued_bytes);
         gauges.add("watch.closing_streams", self.closing.len());
         gauges.add("watch.shedding_streams", self.shedding.len()).limit(streams);

@@ -98,6 +98,10 @@ impl Session {
         self.queue.len()
     }
 
+    pub fn queued_events(&self) -> usize {
+        self.queue.iter().map(|message| message.output.event_count()).sum()
+    }
+
     /// Size of the queued events.
     pub fn queued_bytes(&self) -> usize {
         self.queued_bytes

@@ -14,7 +14,9 @@ use crate::state::{Applied, Cost, Logged, Resolved, State, reads_values, v2};
 use crate::store::codec::decode_logged;
 use crate::store::schedule::{Event, Urgency};
 use crate::store::{AppliedEntry, LoadError, Replica, Store, V2Batch};
-use crate::types::{AlarmKind, Command, Envelope, LogPosition, Reads, RequestId, Response, Steps};
+use crate::types::{
+    AlarmKind, Command, Envelope, Error, LogPosition, Operation, Reads, RequestId, Response, Steps,
+};
 
 /// Time between attempts to get a value that a committed entry needs.
 const REPAIR_PAUSE: Duration = Duration::from_millis(200);
@@ -119,6 +121,8 @@ pub(super) struct PreparedV3 {
     resolved: Resolved,
     /// A copy of the state that has it applied.
     executed: Option<Box<(State, Applied)>>,
+    /// The time that it has taken on other threads.
+    time_apart: Duration,
 }
 
 /// A command that needs [`Store::prepare_apart`].
@@ -167,9 +171,12 @@ pub(super) fn prepare<R: Runtime>(
     let is_long = cost.compares_many() || cost.changes_many() && reads_values(&envelope.command);
     let resolve = || (!is_long).then(|| replica.state.resolve(&envelope, Reads::Cached).ok()).flatten();
     match or_crash::<R, _>(position, envelope.request_id, resolve) {
-        Some(resolved) if !changes_many => {
-            Ok(Some(Prepared::V3(PreparedV3 { envelope, resolved, executed: None })))
-        }
+        Some(resolved) if !changes_many => Ok(Some(Prepared::V3(PreparedV3 {
+            envelope,
+            resolved,
+            executed: None,
+            time_apart: Duration::ZERO,
+        }))),
         resolved => Err(Box::new(Slow { command: Logged::V3(envelope), changes_many, resolved })),
     }
 }
@@ -218,14 +225,15 @@ impl<R: Runtime> Store<R> {
         (envelope, resolved): (Envelope, Option<Resolved>),
         changes_many: bool,
     ) -> io::Result<PreparedV3> {
-        let envelope = Arc::new(envelope);
+        let (envelope, began) = (Arc::new(envelope), R::now());
         let resolved = match resolved {
             Some(resolved) => resolved,
             None => self.resolve(position, envelope.clone()).await?,
         };
         if !changes_many {
             sometimes!("a committed entry waits for a value on the disk");
-            return Ok(PreparedV3 { envelope: Arc::unwrap_or_clone(envelope), resolved, executed: None });
+            let (envelope, time_apart) = (Arc::unwrap_or_clone(envelope), R::now() - began);
+            return Ok(PreparedV3 { envelope, resolved, executed: None, time_apart });
         }
         sometimes!("a large delete is applied on another thread");
         let before = self.copy_state();
@@ -251,7 +259,8 @@ impl<R: Runtime> Store<R> {
                 name(position)
             );
         }
-        Ok(PreparedV3 { envelope: Arc::unwrap_or_clone(envelope), resolved, executed: Some(executed) })
+        let (envelope, time_apart) = (Arc::unwrap_or_clone(envelope), R::now() - began);
+        Ok(PreparedV3 { envelope, resolved, executed: Some(executed), time_apart })
     }
 
     async fn resolve(&self, position: LogPosition, envelope: Arc<Envelope>) -> io::Result<Resolved> {
@@ -337,7 +346,7 @@ impl<R: Runtime> Store<R> {
         &self,
         replica: &mut Replica,
         position: LogPosition,
-        PreparedV3 { envelope, resolved, executed }: PreparedV3,
+        PreparedV3 { envelope, resolved, executed, time_apart }: PreparedV3,
         effects: &mut Effects,
     ) -> AppliedEntry {
         let state = &mut replica.state;
@@ -346,7 +355,13 @@ impl<R: Runtime> Store<R> {
         let applied = effects.adopt(state, executed).unwrap_or_else(|| {
             or_crash::<R, _>(position, envelope.request_id, || state.apply_resolved(&envelope, &resolved))
         });
-        self.metrics.apply_times.observe(&envelope.command, applied.response.is_ok(), R::now() - began);
+        if let Some(operation) = Operation::of(&envelope.command) {
+            // As in etcd, a compacted revision is no failure of apply.
+            let is_success = matches!(applied.response, Ok(_) | Err(Error::Compacted));
+            let took = R::now() - began + time_apart;
+            self.metrics.apply_times.observe(operation as usize, is_success, took);
+            self.sink.took(took);
+        }
         if state.compact_revision() != compact_revision {
             R::observe(Observation::Compacted { index: position.index, revision: state.compact_revision() });
         }

@@ -121,9 +121,7 @@ impl<R: Runtime> Applier<R> {
         self.publish(last, effects, view);
         published(count);
         replaced.into_iter().for_each(drop_apart::<R>);
-        if self.slow_batches.check("batch", begin, &[("change the state", changed), ("publish", R::now())]) {
-            store.metrics.slow_batches.increment();
-        }
+        self.slow_batches.check("batch", begin, &[("change the state", changed), ("publish", R::now())]);
         slow
     }
 

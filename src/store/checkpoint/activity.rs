@@ -22,7 +22,10 @@ pub(crate) struct Activity {
     pub reserved_bytes: AtomicU64,
     pub(super) live_bytes: AtomicU64,
     pub(super) garbage_bytes: AtomicU64,
+    /// Seconds that writing the manifest and switching to it take, with one sync each as in a commit of etcd.
     pub(super) commit_seconds: Histogram,
+    /// The same with the tables, whose syncs are spread out to leave the disk to the log.
+    pub(super) save_seconds: Histogram,
     pub(super) rewritten_bytes: Counter,
     pub(super) scrubbed_bytes: Counter,
     /// Values that a request has found in the cache, and has not.
@@ -47,6 +50,7 @@ impl Default for Activity {
             live_bytes: AtomicU64::new(0),
             garbage_bytes: AtomicU64::new(0),
             commit_seconds: Histogram::milliseconds(),
+            save_seconds: Histogram::doubling(0.004, 16),
             rewritten_bytes: Counter::default(),
             scrubbed_bytes: Counter::default(),
             hits: Counter::default(),
@@ -70,9 +74,14 @@ impl Activity {
     }
 
     pub fn metrics(&self, page: &mut Page) {
-        let help = "Time that a commit to the checkpoint takes. Requests do not wait for it.";
+        let help = "Time that committing a written checkpoint takes. Requests do not wait for it.";
         page.histogram("etcd_disk_backend_commit_duration_seconds", help)
             .distribution(&[], &self.commit_seconds);
+        page.histogram(
+            "etched_storage_checkpoint_duration_seconds",
+            "Time that writing and committing a checkpoint takes.",
+        )
+        .distribution(&[], &self.save_seconds);
         let (live, garbage) = self.live_and_garbage_bytes();
         page.gauge("etched_storage_tables", "Table files of the checkpoint.")
             .value(self.tables.load(Ordering::Relaxed));

@@ -341,22 +341,28 @@ impl<R: Runtime> Tables<R> {
                 return Err(CheckpointError::io(MANIFEST, io::ErrorKind::StorageFull.into()));
             }
             let bytes = manifest::encode(&manifest_of(&prepared, target));
-            write_temporary(&folder.disk, MANIFEST, &bytes).map(|()| (prepared, crc32c::crc32c(&bytes)))
+            let began = R::now();
+            write_temporary(&folder.disk, MANIFEST, &bytes)?;
+            Ok((prepared, crc32c::crc32c(&bytes), R::now() - began))
         });
-        let (prepared, checksum) = match written.await.map_err(|_| CheckpointError::Stopped)? {
+        let (prepared, checksum, write_time) = match written.await.map_err(|_| CheckpointError::Stopped)? {
             Ok(written) => written,
             Err(error) if error.is_refusal() => return Err(self.give_space_back(error).await),
             Err(error) => return Err(error),
         };
-        if let Err(error) = self.switch_manifest(&prepared).await {
-            drop(prepared);
-            return Err(if error.is_refusal() { self.give_space_back(error).await } else { error });
-        }
+        let switch_time = match self.switch_manifest(&prepared).await {
+            Ok(time) => time,
+            Err(error) => {
+                drop(prepared);
+                return Err(if error.is_refusal() { self.give_space_back(error).await } else { error });
+            }
+        };
         let Prepared { layout, leases, v2, placed, appended } = prepared;
         self.count_rewrite();
         (self.layout, self.leases, self.v2, self.manifest_checksum) = (layout, leases, v2, Some(checksum));
         (self.appendable, self.is_failed) = (appended.or(self.appendable), false);
-        self.folder.activity.commit_seconds.observe_time(R::now() - began);
+        self.folder.activity.commit_seconds.observe_time(write_time + switch_time);
+        self.folder.activity.save_seconds.observe_time(R::now() - began);
         self.report();
         Ok(placed)
     }
@@ -375,7 +381,8 @@ impl<R: Runtime> Tables<R> {
         error
     }
 
-    async fn switch_manifest(&self, prepared: &Prepared) -> Result<(), CheckpointError> {
+    /// Returns the time of the rename and its sync.
+    async fn switch_manifest(&self, prepared: &Prepared) -> Result<Duration, CheckpointError> {
         let (disk, listed) = (&self.folder.disk, numbers(&self.layout, &self.leases, &self.v2));
         let sync = async || loop {
             match disk.sync_dir("").await {
@@ -396,10 +403,11 @@ impl<R: Runtime> Tables<R> {
             sync().await?;
         }
         sometimes!("a checkpoint lacks only the rename of its manifest");
+        let began = R::now();
         disk.rename(&temporary(MANIFEST), MANIFEST)
             .await
             .map_err(|error| CheckpointError::io(MANIFEST, error))?;
-        sync().await
+        sync().await.map(|()| R::now() - began)
     }
 
     fn count_rewrite(&mut self) {

@@ -118,8 +118,6 @@ impl<R: Runtime> Shared<R> {
     pub(super) fn metrics(&self, page: &mut Page) {
         let help = "Time that a write to the log takes with its sync.";
         page.histogram("etcd_disk_wal_fsync_duration_seconds", help).distribution(&[], &self.sync_seconds);
-        let help = "The same: a write and its sync are one operation.";
-        page.histogram("etcd_disk_wal_write_duration_seconds", help).distribution(&[], &self.sync_seconds);
         page.gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the log.")
             .value(self.written_bytes.get());
         let help = "Time for which the log has waited for the sync that is under way. 0 without one.";

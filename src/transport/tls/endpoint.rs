@@ -14,7 +14,7 @@ use rustls::server::NoServerSessionStorage;
 use rustls::{ClientConfig, NamedGroup, ServerConfig};
 use tokio::sync::Semaphore;
 
-use super::files::{Identity, Reloaded};
+use super::files::{Identity, Presented, Reloaded};
 use super::provider::{FromRuntime, client_provider, for_client, is_insecure_suite, now, provider, versions};
 use super::revocations::{Revocations, Standing};
 use super::server_name;
@@ -102,12 +102,12 @@ impl<R: Runtime> Endpoint<R> {
     }
 
     /// The trust anchors. Blocks while it reads the file.
-    fn trusted(&self) -> Result<Arc<Pool>, TlsError> {
+    pub(super) fn trusted(&self) -> Result<Arc<Pool>, TlsError> {
         self.trusted.load::<R>(self.settings.trusted_ca.as_ref())
     }
 
     /// The revoked certificates. Blocks while it reads the file.
-    fn revoked(&self) -> Result<Arc<Revoked>, TlsError> {
+    pub(super) fn revoked(&self) -> Result<Arc<Revoked>, TlsError> {
         self.revoked.load::<R>(self.settings.revocation_list.as_ref())
     }
 
@@ -211,14 +211,32 @@ impl<R: Runtime> Endpoint<R> {
         Ok(config)
     }
 
-    /// First and last second of the certificate that is presented for `file`, if this endpoint has that. Blocks.
-    pub(super) fn validity_of(&self, file: &FileFlag) -> Option<(i64, i64)> {
+    /// The certificate that is presented for `file`, if this endpoint has that. Blocks.
+    pub(super) fn presented(&self, file: &FileFlag) -> Option<Arc<Presented>> {
         let sides =
             [(&self.settings.certificate, &self.server), (&self.settings.client_certificate, &self.client)];
         sides.into_iter().find_map(|(files, Side { provider, identity })| {
             let files = files.as_ref().filter(|files| files.certificate == *file)?;
-            Some(identity.load::<R>(files, provider.key_provider).ok()?.validity)
+            identity.load::<R>(files, provider.key_provider).ok()
         })
+    }
+
+    /// For each file that is in use: its flag, and whether a start could use it now. A key counts with its certificate.
+    /// Blocks.
+    pub(super) fn file_conditions(&self) -> Vec<(&'static str, bool)> {
+        let TlsSettings { certificate, client_certificate, trusted_ca, revocation_list, .. } = &self.settings;
+        if certificate.is_none() {
+            return Vec::new();
+        }
+        let identities = [certificate, client_certificate].into_iter().flatten().map(|files| {
+            let loaded = Identity::default().load::<R>(files, self.server.provider.key_provider);
+            (files.certificate.flag, loaded.is_ok())
+        });
+        let trusted = trusted_ca
+            .iter()
+            .map(|file| (file.flag, Reloaded::<Pool>::default().load::<R>(Some(file)).is_ok()));
+        let revoked = revocation_list.iter().map(|file| (file.flag, self.revoked().is_ok()));
+        identities.chain(trusted).chain(revoked).collect()
     }
 
     fn protocols(&self) -> Vec<Vec<u8>> {

@@ -21,8 +21,14 @@ pub type Identity = Reloaded<Presented, [Vec<u8>; 2]>;
 /// A certificate that fits its key.
 pub struct Presented {
     pub key: Arc<SingleCertAndKey>,
-    /// First and last second.
-    pub validity: (i64, i64),
+    pub chain: Chain,
+}
+
+/// The decoded certificates of a file.
+pub struct Chain {
+    pub leaf: Certificate,
+    /// Those that can be decoded. The other side judges the rest.
+    pub intermediates: Pool,
 }
 
 struct Loaded<T, C> {
@@ -149,11 +155,8 @@ fn system_anchors(pem: &[u8]) -> Result<Pool, TlsError> {
     Ok(pool)
 }
 
-/// The certificates in a file, and the first one decoded. As in Go, other blocks are skipped.
-pub fn read_chain(
-    file: &FileFlag,
-    pem: &[u8],
-) -> Result<(Vec<CertificateDer<'static>>, Certificate), TlsError> {
+/// The certificates in a file, as they are sent and decoded. As in Go, other blocks are skipped.
+pub fn read_chain(file: &FileFlag, pem: &[u8]) -> Result<(Vec<CertificateDer<'static>>, Chain), TlsError> {
     let chain = blocks(pem).filter(|(label, _)| *label == b"CERTIFICATE").map(|(_, der)| der.map(Into::into));
     let chain: Vec<CertificateDer<'static>> = chain
         .collect::<Option<_>>()
@@ -161,7 +164,9 @@ pub fn read_chain(
     let leaf = chain.first().ok_or_else(|| file.error("the file contains no PEM certificate"))?;
     let leaf =
         Certificate::parse(leaf).map_err(|refusal| file.error(format!("{}; reissue it", refusal.message)))?;
-    Ok((chain, leaf))
+    let mut intermediates = Pool::default();
+    chain[1..].iter().filter_map(|der| Certificate::parse(der).ok()).for_each(|one| intermediates.add(one));
+    Ok((chain, Chain { leaf, intermediates }))
 }
 
 fn identity(
@@ -169,7 +174,8 @@ fn identity(
     [chain, key]: &[Vec<u8>; 2],
     keys: &dyn KeyProvider,
 ) -> Result<Presented, TlsError> {
-    let (chain, leaf) = read_chain(&files.certificate, chain)?;
+    let (sent, chain) = read_chain(&files.certificate, chain)?;
+    let leaf = &chain.leaf;
     let der = first_block(key, |label| label.ends_with(b"PRIVATE KEY") && !label.starts_with(b"ENCRYPTED"));
     // As in Go, the content tells the format of a key, and not the label.
     let key = der.and_then(|der| PrivateKeyDer::try_from(der).ok()).ok_or_else(|| {
@@ -185,5 +191,5 @@ fn identity(
     if key.public_key().is_some_and(|public| public.as_ref() != leaf.key.der) {
         return Err(files.key.error(format!("the key does not match {certificate}")));
     }
-    Ok(Presented { key: Arc::new(CertifiedKey::new(chain, key).into()), validity: leaf.validity })
+    Ok(Presented { key: Arc::new(CertifiedKey::new(sent, key).into()), chain })
 }

@@ -36,7 +36,7 @@ mod x509;
 #[cfg(mutants)]
 pub use expiry::expiry_of;
 pub use expiry::report_expiry;
-pub(crate) use expiry::validity_in_use;
+pub(crate) use expiry::{expiries, file_conditions};
 pub(crate) use net::server_name;
 pub use net::{SecureListener, SecureNet};
 pub use provider::{check_cipher_suite, is_insecure_suite, version_of_suite};

@@ -15,6 +15,7 @@ pub struct Process {
     pub number: u64,
     /// The member's id; 0 until it has recovered.
     pub id: u64,
+    pub incarnation: u64,
     pub is_serving: bool,
     pub term: u64,
     /// The leader of that term, which may have failed since.
@@ -31,9 +32,8 @@ pub struct Process {
     pub confirmed_read: u64,
     pub granted_leases: u64,
     pub renewed_leases: u64,
+    /// Those that the ticks of this process have ended.
     pub expired_leases: u64,
-    /// The lease clock of the last tick, unless a snapshot came after it.
-    pub lease_clock_ms: Option<u64>,
     pub checkpoints: u64,
     /// Snapshots installed, also by earlier processes: a response can arrive after its process has ended.
     pub snapshots: u64,
@@ -76,6 +76,8 @@ pub struct Activity {
     processes: BTreeMap<u32, Process>,
     /// The process before the last observation, if that was the outcome of a lease command.
     before_outcome: Option<Process>,
+    /// The number of leases that a tick has ended, by node and index, until its entry names the proposer.
+    expiries: BTreeMap<(u32, u64), u64>,
     unsettled_ns: u64,
     /// Numbers of log entries up to the last compaction, and to the last change of what alarms refuse.
     pub last_compaction: u64,
@@ -91,8 +93,8 @@ impl Activity {
         match observation {
             // The outcome is reported again, and counts, when its entry is applied.
             Observation::Previewed { .. } => *process = before_outcome.unwrap_or(*process),
-            Observation::Recovered { member, applied, .. } => {
-                process.id = *member;
+            Observation::Recovered { member, incarnation, applied, .. } => {
+                (process.id, process.incarnation) = (*member, *incarnation);
                 // A rebuild of corrupt data has ended before the store that has the metrics is opened.
                 process.checkpoints = 0;
                 process.applied = process.applied.max(applied.map_or(0, |position| position.index + 1));
@@ -105,9 +107,17 @@ impl Activity {
             Observation::Serving => process.is_serving = true,
             Observation::Membership(_) => self.unsettled_ns = time_ns,
             Observation::Diverged { .. } => (process.term, self.unsettled_ns) = (0, time_ns),
-            Observation::Applied { position, .. } => process.applied = position.index + 1,
+            Observation::Applied { position, request_id, .. } => {
+                process.applied = position.index + 1;
+                let expired = self.expiries.remove(&(node, position.index)).unwrap_or(0);
+                if request_id
+                    .is_some_and(|id| (id.member, id.incarnation) == (process.id, process.incarnation))
+                {
+                    process.expired_leases += expired;
+                }
+            }
             Observation::SnapshotInstalled { position, .. } => {
-                (process.applied, process.lease_clock_ms) = (position.index + 1, None);
+                process.applied = position.index + 1;
                 process.snapshots += 1;
             }
             Observation::Published { .. } => {
@@ -118,9 +128,8 @@ impl Activity {
                 process.confirmed_read = process.confirmed_read.max(read + 1)
             }
             Observation::LeaseGranted { .. } => process.granted_leases += 1,
-            Observation::LeaseTicked { clock_ms, expired, .. } => {
-                process.expired_leases += expired.len() as u64;
-                process.lease_clock_ms = process.lease_clock_ms.max(Some(*clock_ms));
+            Observation::LeaseTicked { index, expired, .. } => {
+                self.expiries.insert((node, *index), expired.len() as u64);
             }
             Observation::KeepAliveAnswered { ttl, .. } => process.renewed_leases += u64::from(*ttl > 0),
             Observation::Checkpointed { .. } => process.checkpoints += 1,
@@ -133,6 +142,7 @@ impl Activity {
     }
 
     pub fn exited(&mut self, node: u32) {
+        self.expiries.retain(|(other, _), _| *other != node);
         let process = self.processes.entry(node).or_default();
         *process = Process { number: process.number + 1, snapshots: process.snapshots, ..Process::default() };
     }

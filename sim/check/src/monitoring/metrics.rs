@@ -58,7 +58,7 @@ fn of_state(truth: &Truth) -> Vec<Bound> {
         bounds.push(exactly(&format!("etcd_debugging_server_alarms{{{labels}}}"), 1));
     }
     for (flag, expiry) in &condition.certificates {
-        let series = format!("etched_certificate_expiry_timestamp_seconds{{flag=\"{flag}\"}}");
+        let series = format!("etched_certificate_expiry_timestamp_seconds{{flag=\"{flag}\",kind=\"leaf\"}}");
         bounds.push(exactly(&series, *expiry as f64));
     }
     bounds
@@ -67,7 +67,7 @@ fn of_state(truth: &Truth) -> Vec<Bound> {
 fn of_process(truth: &Truth) -> Vec<Bound> {
     let (before, after) = (truth.sent.process, truth.received.process);
     let between = |series: &str, least: u64, most: u64| (series.to_owned(), least as f64..=most as f64);
-    let mut bounds = vec![
+    vec![
         exactly(&format!("etcd_server_id{{server_id=\"{:x}\"}}", after.id), 1),
         exactly("etcd_server_version{server_version=\"3.7.1\"}", 1),
         exactly("etcd_server_leader_changes_seen_total", after.leader_changes as f64),
@@ -76,10 +76,7 @@ fn of_process(truth: &Truth) -> Vec<Bound> {
         between("etcd_debugging_server_lease_expired_total", before.expired_leases, after.expired_leases),
         between("etcd_server_proposals_applied_total", before.published, after.applied),
         at_least("etcd_disk_backend_commit_duration_seconds_count", before.checkpoints > 0),
-    ];
-    let clock_ms = after.lease_clock_ms.filter(|_| before.published == after.applied);
-    bounds.extend(clock_ms.map(|ms| exactly("etched_lease_clock_seconds_total", ms as f64 / 1000.0)));
-    bounds
+    ]
 }
 
 fn of_leader(truth: &Truth) -> Vec<Bound> {

@@ -74,7 +74,8 @@ pub async fn store(it: &mut Examiner) -> Checked {
     let growth = [
         ("etcd_mvcc_put_total", 4),
         ("etcd_mvcc_delete_total", 3),
-        ("etcd_mvcc_range_total", 4),
+        // A compare is a range too.
+        ("etcd_mvcc_range_total", 5),
         ("etcd_mvcc_txn_total", 2),
         ("etcd_mvcc_hash_rev_duration_seconds_count", 1),
         ("etcd_debugging_mvcc_total_put_size_in_bytes", 48),
@@ -85,6 +86,7 @@ pub async fn store(it: &mut Examiner) -> Checked {
         ("etcd_debugging_lease_ttl_total_sum", 64),
         ("etcd_server_proposals_failed_total", 0),
         ("etcd_server_request_duration_seconds_count{success=\"true\",type=\"Range\"}", 1),
+        ("etcd_server_request_duration_seconds_count{success=\"true\",type=\"ReadonlyTxn\"}", 1),
         ("etcd_server_request_duration_seconds_count{success=\"true\",type=\"DeleteRange\"}", 1),
         ("etcd_server_request_duration_seconds_count{success=\"true\",type=\"LeaseGrant\"}", 1),
         ("etcd_server_request_duration_seconds_count{success=\"true\",type=\"LeaseRevoke\"}", 1),
@@ -127,7 +129,7 @@ pub async fn streams(it: &mut Examiner) -> Checked {
     it.expect_growth(&before, &growth).await.map(drop)
 }
 
-/// Health checks, versions of clients (etcd:MT15), and the process.
+/// Health checks, versions of clients, and the process.
 pub async fn probes(it: &mut Examiner) -> Checked {
     let before = it.scrape().await?;
     for target in

@@ -117,6 +117,9 @@ async fn time_out(it: &mut Examiner, http: &HttpClient) -> Checked {
     let growth = [
         ("etcd_server_health_failures", 1),
         ("etcd_server_health_success", 1),
+        ("etcd_server_slow_read_indexes_total", 3),
+        ("etcd_server_read_indexes_failed_total", 0),
+        (r#"etcd_server_request_duration_seconds_count{success="false",type="Range"}"#, 1),
         (r#"etcd_server_healthchecks_total{name="linearizable_read",status="error",type="readyz"}"#, 1),
         (r#"etcd_server_request_duration_seconds_count{success="false",type="DeleteRange"}"#, 1),
         (r#"grpc_server_handled_total{grpc_code="Unavailable",grpc_method="Range""#, 1),
@@ -124,9 +127,6 @@ async fn time_out(it: &mut Examiner, http: &HttpClient) -> Checked {
     let after = it.expect_growth(&before, &growth).await?;
     let growth = |name| after.sum(name) - before.sum(name);
     it.expect_in("failed proposals", growth("etcd_server_proposals_failed_total"), 1.0..=2.0)?;
-    let reads =
-        growth("etcd_server_read_indexes_failed_total") + growth("etcd_server_slow_read_indexes_total");
-    it.expect("failed and slow read indexes", reads, 3.0)?;
     let last_check = r#"etcd_server_healthcheck{name="linearizable_read",type="readyz"}"#;
     it.expect(last_check, after.get(last_check), Some(0.0))
 }

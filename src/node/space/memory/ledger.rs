@@ -210,6 +210,11 @@ impl Ledger {
         self.reading.is_some_and(|(memory, _)| self.store.bytes + more >= memory.total_bytes / STORE_PART)
     }
 
+    /// The two numbers that decide whether memory is low. `None` without a reading.
+    pub fn available_and_reserve(&self) -> Option<(u64, u64)> {
+        self.room().map(|room| (self.spare(), room.reserve))
+    }
+
     fn room(&self) -> Option<Room> {
         let (memory, taken) = self.reading?;
         let reserve = whole_reserve(memory) / if self.has_gaps { 2 } else { 1 };

@@ -100,6 +100,11 @@ impl Memory {
         self.ledger().is_tight()
     }
 
+    /// See [`Ledger::available_and_reserve`].
+    pub fn available_and_reserve(&self) -> Option<(u64, u64)> {
+        self.ledger().available_and_reserve()
+    }
+
     pub fn last_reading(&self) -> Option<MachineMemory> {
         self.ledger().last_reading()
     }

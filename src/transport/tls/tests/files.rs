@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::transport::tls::x509::{Pool, Revoked};
+use crate::transport::tls::{expiries, file_conditions};
 
 /// Two blocks of PEM in one file, in several ways.
 fn joined(one: &str, two: &str) -> Vec<String> {
@@ -134,10 +135,42 @@ fn the_expiry_is_that_of_the_certificate_in_use() {
     let settings = folder.settings("server", &authority.issue_until("server", &[], 2100), &authority);
     let file = settings.certificate.clone().expect("given").certificate;
     let nets = [net(settings)];
-    let last = || crate::transport::tls::expiry::validity_in_use(&file, &nets).expect("known").1;
+    let last = || expiries(std::slice::from_ref(&file), &nets)[0].validity.1;
+    let is_usable = || file_conditions(&nets).iter().all(|(_, is_usable)| *is_usable);
     let (before, renewed) = (last(), authority.issue_until("server", &[], 2200));
     folder.write("server.pem", &renewed.certificate);
     assert_eq!(last(), before, "the key is still the old one");
+    assert!(!is_usable(), "a restart would fail");
     folder.write("server.key", &renewed.key);
-    assert!(last() > before);
+    assert!(last() > before && is_usable());
+}
+
+#[test]
+fn every_part_of_a_chain_has_an_expiry() {
+    let (folder, mut authority) = (Folder::new("chain-expiry"), Authority::new(1));
+    let mut issued = authority.issue_until("server", &[], 2300);
+    let until = |serial: u64, year| {
+        // The serial number decides the key.
+        let mut authority = Authority::new(2);
+        authority.issue_numbered(serial - 1, "before", &[]);
+        authority.issue_until("ca", &[], year).certificate
+    };
+    issued.certificate += &[until(5, 2250), until(6, 2200)].concat();
+    let mut settings = folder.settings("server", &issued, &authority);
+    // The first of these has been renewed.
+    folder.write("server.ca", [until(7, 2050), until(7, 2400), until(8, 2100)].concat());
+    settings.revocation_list = Some(folder.write("server.crl", authority.revoke(&[])));
+    let files = Vec::from_iter(settings.certificates().cloned());
+    let nets = [net(settings)];
+    let years = || {
+        let year = |seconds: i64| 1970 + (seconds + 2 * 86_400) / 31_556_952;
+        Vec::from_iter(expiries(&files, &nets).iter().map(|it| (it.kind.name(), year(it.validity.1))))
+    };
+    assert_eq!(years(), [("leaf", 2300), ("intermediate", 2200), ("ca", 2100), ("crl", 4000)]);
+    let usable = || Vec::from_iter(file_conditions(&nets).into_iter().map(|(_, is_usable)| is_usable));
+    assert_eq!(usable(), [true; 3]);
+    folder.write("server.ca", "damaged");
+    folder.write("server.crl", "damaged");
+    assert_eq!(usable(), [true, false, false]);
+    assert_eq!(years()[2..], [("ca", 2100)], "the earlier CAs stay in use");
 }

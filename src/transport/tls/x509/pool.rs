@@ -39,6 +39,16 @@ impl Pool {
         &self.0
     }
 
+    /// The certificates that no renewal in the pool outlasts. A renewal has the same subject and key.
+    pub fn unrenewed(&self) -> impl Iterator<Item = &Certificate> {
+        let renews = |new: &Certificate, old: &Certificate| {
+            new.validity.1 > old.validity.1
+                && new.subject.der == old.subject.der
+                && new.key.der == old.key.der
+        };
+        self.0.iter().filter(move |old| !self.0.iter().any(|new| renews(new, old)))
+    }
+
     pub(super) fn contains(&self, certificate: &Certificate) -> bool {
         self.0.iter().any(|one| one.der == certificate.der)
     }

@@ -1,6 +1,6 @@
 //! Files of revocation lists. As in etcd, only serial numbers count: not the issuer, signature or dates of a list.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use x509_parser::num_bigint::{BigInt, BigUint};
 use x509_parser::parse_x509_crl;
@@ -15,7 +15,11 @@ const PEM_LINE: usize = 64;
 
 /// The serial numbers in all lists of a file.
 #[derive(Debug, Default)]
-pub struct Revoked(BTreeSet<BigUint>);
+pub struct Revoked {
+    serials: BTreeSet<BigUint>,
+    /// By issuer: the Unix times at which its newest list was issued and is due to be replaced.
+    terms: BTreeMap<String, (i64, Option<i64>)>,
+}
 
 impl Revoked {
     /// Reads lists in PEM and DER, in any mix and between text. Errors: there is none, or a part of the file could be a
@@ -54,16 +58,24 @@ impl Revoked {
             for entry in list.iter_revoked_certificates() {
                 // A negative number counts both as unsigned bytes and, as in etcd, by its magnitude.
                 let (_, magnitude) = BigInt::from_signed_bytes_be(entry.raw_serial()).into_parts();
-                self.0.extend([entry.serial().clone(), magnitude]);
+                self.serials.extend([entry.serial().clone(), magnitude]);
             }
+            let term = (list.last_update().timestamp(), list.next_update().map(|time| time.timestamp()));
+            let newest = self.terms.entry(list.issuer().to_string()).or_insert(term);
+            *newest = term.max(*newest);
             (*der, count) = (rest, count + 1);
         }
         count
     }
 
+    /// Each issuer whose newest list names a time for the next one, with that list's first and last second.
+    pub fn validities(&self) -> impl Iterator<Item = (&str, (i64, i64))> {
+        self.terms.iter().filter_map(|(issuer, (first, last))| Some((issuer.as_str(), (*first, (*last)?))))
+    }
+
     /// Whether a list has the certificate's serial number.
     pub fn contains(&self, certificate: &Certificate) -> bool {
-        self.0.contains(&certificate.serial)
+        self.serials.contains(&certificate.serial)
     }
 }
 
