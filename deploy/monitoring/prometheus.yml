@@ -3,6 +3,8 @@ global:
   scrape_interval: 30s
 rule_files:
   - alerts.yml
+  # docs/operate/monitor.md says how to generate the alerts of etcd's mixin.
+  # - etcd-mixin.yml
 scrape_configs:
   # The mixin of etcd selects jobs whose name contains "etcd", and takes each of them for a cluster.
   - job_name: etcd

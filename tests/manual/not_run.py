@@ -9,6 +9,7 @@ NOT_RUN = {
         "etcd grpc-proxy start": "needs etcd",
     },
     "monitor": {
+        "jsonnet --exec": "needs Jsonnet and etcd's source; tests/monitoring/run evaluates the same expression",
         "go tool pprof": "needs Go and a browser",
     },
     "move-from-etcd": {

@@ -5,6 +5,7 @@ mod imports;
 mod layers;
 mod links;
 mod manual;
+mod monitoring;
 mod portability;
 mod references;
 mod shape;

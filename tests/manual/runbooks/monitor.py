@@ -10,7 +10,8 @@ from waiting import eventually
 
 def check_logs(lab: Lab, page: Page) -> None:
     (start,) = page.under("Logs", 1)
-    log = lab.a.path("/var/log/etched.log")
+    log = lab.a.path("/var/log/etched/etched.log")
+    log.parent.mkdir()
     # As large as the page's limit, so that the first line starts a new file.
     with open(log, "wb") as file:
         file.truncate(50 << 20)
