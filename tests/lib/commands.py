@@ -35,7 +35,7 @@ def show(*command: str | Path, cwd: Path = ROOT, **variables: str) -> None:
         sys.exit(f"{' '.join(map(str, command))} exited with {code}")
 
 
-def eventually(what: str, attempt: Callable[[], T], seconds: float = PATIENCE_SECONDS) -> T:
+def eventually(what: str, attempt: Callable[[], T], seconds: float = PATIENCE_SECONDS, pause: float = 0.1) -> T:
     """The first true result."""
     deadline = time.monotonic() + seconds
     while True:
@@ -46,4 +46,4 @@ def eventually(what: str, attempt: Callable[[], T], seconds: float = PATIENCE_SE
         except (OSError, http.client.HTTPException, AssertionError) as error:
             reason = str(error)
         assert time.monotonic() < deadline, f"timed out waiting for {what}: {reason}"
-        time.sleep(0.1)
+        time.sleep(pause)

@@ -88,12 +88,26 @@ def pip(package: str, version: str = "") -> Path:
     return folder
 
 
-def debian_etcd() -> Path:
-    """etcd 3.4 from Debian 12. It is unpacked, because installing it starts a service."""
-    folder = BUILD / "etcd-debian"
-    if not (folder / "usr/bin/etcd").exists():
+def debian(program: str, *packages: str) -> Path:
+    """The packages are unpacked, because installing them starts a service."""
+    folder = BUILD / f"{program}-debian"
+    if not (folder / "usr/bin" / program).exists():
         folder.mkdir(parents=True, exist_ok=True)
-        show(find("apt-get"), "download", "-qq", "etcd-server", "etcd-client", cwd=folder)
+        show(find("apt-get"), "download", "-qq", *packages, cwd=folder)
         for package in folder.glob("*.deb"):
             run("dpkg-deb", "--extract", package, folder)
-    return folder / "usr/bin/etcd"
+    return folder / "usr/bin" / program
+
+
+def debian_etcd() -> Path:
+    """etcd 3.4 from Debian 12."""
+    return debian("etcd", "etcd-server", "etcd-client")
+
+
+def prometheus() -> Path:
+    """promtool is beside it."""
+    return debian("prometheus", "prometheus")
+
+
+def jsonnet() -> Path:
+    return debian("jsonnet", "jsonnet")

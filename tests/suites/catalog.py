@@ -44,6 +44,8 @@ GO: Needs = {"Go": lambda: needs.conda("go")}
 ETCD: Needs = GO | {"etcd": lambda: needs.etcd([ETCD_RELEASE], "etcdctl", "etcdutl")}
 EVERY_ETCD: Needs = ETCD | {"older releases of etcd": lambda: needs.etcd(ETCD_RELEASES, "etcdutl")}
 KUBERNETES: Needs = {"Kubernetes' server binaries": needs.kubernetes}
+PROMETHEUS: Needs = {"root on x86-64 Debian": needs.namespaces, "Prometheus": programs.prometheus, "Jsonnet": programs.jsonnet}
+PROMETHEUS |= apt("ip", "iproute2") | apt("openssl", "openssl")
 PROTOC = apt("protoc", "protobuf-compiler", "libprotobuf-dev")
 ARM64 = cross("aarch64-unknown-linux-musl") | apt("qemu-aarch64-static", "qemu-user-static")
 WINDOWS = cross("x86_64-pc-windows-gnu") | apt("wine", "wine", "wine64")
@@ -54,6 +56,7 @@ SUITES = [
     Suite("page", 20, ["env SIMULATOR={sim} PICTURE={target}/page/failure.png tests/page/run"], {"a browser": needs.browser}),
     Suite("backups", 20, ["tests/backups/run {etched}"], {"MinIO": lambda: programs.conda("minio", "minio-server")}),
     Suite("operator", 20, ["tests/operator/run {etched}"], ETCD),
+    Suite("monitoring", 20, ["tests/monitoring/run {etched}"], ETCD | PROMETHEUS | apt("strace", "strace")),
     Suite("snapshots", 30, ["tests/snapshots/run {etched}"], ETCD),
     *also_with_threads(Suite("apiserver", 30, ["tests/kubernetes/apiserver {etched}"], KUBERNETES)),
     Suite("apiserver-distant", 30, ["tests/kubernetes/distant {etched}"], KUBERNETES),

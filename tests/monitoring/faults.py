@@ -1,0 +1,300 @@
+"""The faults. Each is a generator that starts a healthy cluster, yields, and then causes the fault."""
+
+import http.client
+import os
+import random
+import resource
+import signal
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from lib import programs
+from lib.commands import eventually, run
+from lib.gateway import encode, fetch
+from lib.members import Member, free_port
+from lib.relay import relay
+
+from cluster import Cluster, fill
+
+type Steps = Callable[[Cluster], Iterator[None]]
+
+FAILED_REQUESTS = "etcdHighNumberOfFailedGRPCRequests"
+SLOW_REQUESTS = "etcdGRPCRequestsSlow EtchedStageSlow"
+
+
+@dataclass(frozen=True)
+class Fault:
+    name: str
+    steps: Steps
+    fires: list[str]
+    # Alerts that are right too, but depend on timing.
+    allows: list[str]
+
+
+FAULTS: list[Fault] = []
+
+
+def fires(alerts: str, allows: str = "") -> Callable[[Steps], None]:
+    return lambda steps: FAULTS.append(Fault(steps.__name__.replace("_", "-"), steps, alerts.split(), allows.split()))
+
+
+def keep_writing(cluster: Cluster, member: Member, size: int = 100, seconds: float = 0.2) -> None:
+    cluster.repeat(lambda number: member.put(f"key/{number}", random.randbytes(size)), seconds)
+
+
+def limit_memory(member: Member, limit: int) -> None:
+    """A member keeps to `ulimit -m`, which Linux does not enforce."""
+    resource.prlimit(member.process.pid, resource.RLIMIT_RSS, (limit, resource.RLIM_INFINITY))
+
+
+def hold_connections(cluster: Cluster, member: Member, count: int) -> None:
+    connections = [http.client.HTTPConnection("127.0.0.1", member.port, timeout=30) for _ in range(count)]
+    for connection in connections:
+        connection.request("GET", "/version")
+        connection.getresponse().read()
+    # The client owns them, so they stay open.
+    cluster.repeat(lambda _: connections, 60)
+
+
+@fires("EtchedBackupLags EtchedBackupStopped EtchedBackupFailing EtchedBackupUnverified")
+def backup_destination_fails(cluster: Cluster) -> Iterator[None]:
+    destination = cluster.volume("backup")
+    (member,) = cluster.start(1, f"--backup-url=file://{destination}/etched", "--backup-interval=500ms")
+    keep_writing(cluster, member)
+    yield
+    (destination / "etched").rename(destination / "moved")
+    (destination / "etched").touch()
+
+
+@fires("EtchedDiskFillsUp", allows="EtchedDiskLow")
+def disk_fills_up(cluster: Cluster) -> Iterator[None]:
+    cluster.start(1)
+    yield
+    cluster.repeat(lambda _: run("fallocate", "-l", "12m", cluster.volumes[0] / f"other-{time.time()}"), 2)
+
+
+@fires("EtchedDiskLow EtchedNoSpace EtchedWaitsForDisk EtchedCheckpointFailing", allows="EtchedDiskFillsUp")
+def disk_is_full(cluster: Cluster) -> Iterator[None]:
+    members = cluster.prepare(3, "--snapshot-count=5")
+    for volume in cluster.volumes:
+        run("mount", "-o", "remount,size=100m", volume)
+    for member in [member.start() for member in members]:
+        member.ready()
+    yield
+    leader, follower, _ = cluster.by_role()
+    cluster.repeat(lambda _: fill(cluster.folder / follower.name / "other", 100), 0.05)
+    eventually("the alarm", lambda: "alarms" in leader.call("maintenance/alarm"))
+    cluster.repeat(lambda number: leader.put(f"key/{number}", random.randbytes(100_000)) if number < 150 else None, 0.1)
+
+
+@fires("EtchedSettingsDiffer")
+def settings_differ(cluster: Cluster) -> Iterator[None]:
+    cluster.start(3)
+    yield
+    leader, follower, other = cluster.by_role()
+    follower.stop()
+    follower.start("--max-learners=3", "--quota-backend-bytes=1000000000").ready()
+    rest = ", ".join(sorted([leader.name, other.name]))
+    lines = [
+        f"! --max-learners differs: 3 on {follower.name}; 1 on {rest}; the cluster uses 1\n",
+        f"! --quota-backend-bytes differs: 1000000000 on {follower.name}; 2147483648 on {rest}\n",
+    ]
+    top = [cluster.etched, "util", "top", f"--endpoints={leader.url}", "--count=1"]
+    eventually("top to flag the member", lambda: "".join(lines) in run(*top), 20)
+
+
+@fires("etcdMembersDown")
+def member_is_down(cluster: Cluster) -> Iterator[None]:
+    cluster.start(3)
+    yield
+    leader, follower, _ = cluster.by_role()
+    keep_writing(cluster, leader)
+    follower.stop(signal.SIGKILL)
+
+
+@fires("etcdInsufficientMembers etcdNoLeader etcdHighNumberOfFailedProposals",
+       allows=f"etcdMembersDown {FAILED_REQUESTS} {SLOW_REQUESTS}")
+def quorum_is_lost(cluster: Cluster) -> Iterator[None]:
+    survivor, *others = cluster.start(3)
+    yield
+    for member in others:
+        member.stop(signal.SIGKILL)
+    for _ in range(5):
+        cluster.repeat(lambda _: fetch(f"{survivor.url}/v3/kv/put", {"key": encode("key")}, seconds=0.4), 0.5)
+
+
+@fires("etcdHighNumberOfLeaderChanges", allows=SLOW_REQUESTS)
+def leader_keeps_changing(cluster: Cluster) -> Iterator[None]:
+    cluster.start(3)
+    yield
+
+    def move(_: int) -> None:
+        leader, follower, _ = cluster.by_role()
+        leader.call("maintenance/transfer-leadership", targetID=follower.call("maintenance/status")["header"]["member_id"])
+
+    cluster.repeat(move, 3)
+
+
+@fires("etcdMemberCommunicationSlow")
+def peers_are_distant(cluster: Cluster) -> Iterator[None]:
+    near, other, far = cluster.prepare(3)
+    for member in [near.start(), other.start(), far.start()]:
+        member.ready()
+    yield
+    far.stop()
+    behind = f"http://127.0.0.1:{free_port()}"
+    relay(far.peer_url, behind, 0.3)
+    far.start(f"--listen-peer-urls={behind}")
+
+
+@fires(f"etcdHighFsyncDurations {SLOW_REQUESTS}", allows="etcdHighCommitDurations")
+def disk_is_very_slow(cluster: Cluster) -> Iterator[None]:
+    (member,) = cluster.start(1)
+    keep_writing(cluster, member)
+    yield
+    cluster.delay_syncs(member, 1.1)
+
+
+@fires("etcdHighCommitDurations", allows=SLOW_REQUESTS)
+def disk_is_slow(cluster: Cluster) -> Iterator[None]:
+    """etcd's commit, with its two fsyncs, would be as slow. Checkpoints are frequent, like the scrapes."""
+    (member,) = cluster.start(1, "--snapshot-count=3")
+    keep_writing(cluster, member)
+    yield
+    cluster.delay_syncs(member, 0.15)
+
+
+@fires("EtchedDiskHangs", allows="etcdNoLeader")
+def disk_hangs(cluster: Cluster) -> Iterator[None]:
+    cluster.start(3)
+    yield
+    leader, follower, _ = cluster.by_role()
+    keep_writing(cluster, leader)
+    cluster.delay_syncs(follower, 100)
+
+
+@fires(f"etcdExcessiveDatabaseGrowth EtchedQuotaLow etcdDatabaseQuotaLowSpace EtchedNoSpace {FAILED_REQUESTS}")
+def quota_is_exhausted(cluster: Cluster) -> Iterator[None]:
+    (member,) = cluster.start(1, "--quota-backend-bytes=1000000")
+    yield
+    keep_writing(cluster, member, 20_000, 0.1)
+
+
+@fires("EtchedMemoryLow EtchedWaitsForMemory", allows="EtchedNoSpace EtchedBudgetExhausted")
+def memory_runs_out(cluster: Cluster) -> Iterator[None]:
+    cluster.start(3)
+    yield
+    leader, follower, _ = cluster.by_role()
+    kilobytes = Path(f"/proc/{follower.process.pid}/status").read_text().split("RssAnon:")[1].split()[0]
+    limit_memory(follower, int(kilobytes) * 1024 // 2)
+    cluster.repeat(lambda number: leader.put(f"{number}/{'k' * 50_000}", ""), 0.2)
+
+
+@fires("EtchedBudgetExhausted")
+def connections_fill_the_memory(cluster: Cluster) -> Iterator[None]:
+    (member,) = cluster.start(1, under=["prlimit", f"--rss={256 << 20}"])
+    yield
+    hold_connections(cluster, member, 1000)
+
+
+@fires("EtchedFileDescriptorsLow")
+def connections_take_the_descriptors(cluster: Cluster) -> Iterator[None]:
+    (member,) = cluster.start(1, under=["prlimit", "--nofile=1024"])
+    yield
+    hold_connections(cluster, member, 730)
+
+
+@fires("EtchedCertificateExpires")
+def certificate_expires_this_week(cluster: Cluster) -> Iterator[None]:
+    cluster.start_encrypted(1)
+    yield
+    cluster.issue("member", 6, "intermediate")
+    cluster.publish_chain()
+
+
+@fires("EtchedAuthorityExpires")
+def intermediate_expires_this_month(cluster: Cluster) -> Iterator[None]:
+    cluster.start_encrypted(1)
+    yield
+    cluster.issue("intermediate", 29, "root", is_ca=True)
+    cluster.publish_chain()
+
+
+@fires("EtchedAuthorityExpires EtchedCertificateAboutToExpire")
+def root_expires_today(cluster: Cluster) -> Iterator[None]:
+    cluster.start_encrypted(1)
+    yield
+    cluster.issue("root", 1, is_ca=True)
+    cluster.publish_chain()
+
+
+@fires("EtchedRevocationListOutdated")
+def crl_is_outdated(cluster: Cluster) -> Iterator[None]:
+    cluster.start_encrypted(1)
+    yield
+    cluster.publish_crl(1)
+
+
+@fires("EtchedTLSFileUnusable")
+def crl_is_truncated(cluster: Cluster) -> Iterator[None]:
+    cluster.start_encrypted(1)
+    yield
+    os.truncate(cluster.folder / "revoked.crl", 100)
+
+
+def restore_from(cluster: Cluster, values: str) -> None:
+    """Prepares three members from snapshots that have one key, each with its letter of `values`."""
+    for value in set(values):
+        with Member(cluster, [cluster.etched], f"source-{value}").start() as source:
+            source.put("key", value)
+            run(programs.etcd_tool("etcdctl"), f"--endpoints={source.url}", "snapshot", "save", cluster.folder / f"{value}.db")
+    for member, value in zip(cluster.prepare(3), values):
+        restore = [cluster.etched, "util", "snapshot", "restore", f"{value}.db", f"--data-dir={member.name}", *member.identity]
+        run(*restore, cwd=cluster.folder)
+
+
+@fires("EtchedDataDiffers", allows="etcdNoLeader")
+def member_has_other_data(cluster: Cluster) -> Iterator[None]:
+    """An operator has restored one member from another snapshot. It starts last."""
+    restore_from(cluster, "aab")
+    *agreeing, odd = cluster.members
+    cluster.members = [member.ready() for member in [member.start() for member in agreeing]]
+    yield
+    cluster.members.append(odd.start())
+    keep_writing(cluster, agreeing[0])
+    cluster.monitor()
+
+
+@fires("EtchedCorrupt")
+def corrupt_alarm_is_raised(cluster: Cluster) -> Iterator[None]:
+    (member,) = cluster.start(1)
+    yield
+    member.call("maintenance/alarm", action="ACTIVATE", alarm="CORRUPT", memberID=member.call("maintenance/status")["header"]["member_id"])
+
+
+@fires("EtchedLostValues")
+def only_copy_of_a_value_rots(cluster: Cluster) -> Iterator[None]:
+    (member,) = cluster.start(1, "--snapshot-count=1", "--snapshot-catchup-entries=1", "--value-cache-bytes=0")
+    value = random.randbytes(5000)
+    member.put("key", value)
+    for number in range(20):
+        member.put("other", str(number))
+    member.stop()
+    member.start().ready()
+    yield
+    (table,) = [file for file in cluster.volumes[0].glob("**/checkpoint/*") if file.is_file() and value in file.read_bytes()]
+    with open(table, "r+b") as file:
+        file.seek(table.read_bytes().index(value))
+        file.write(bytes(100))
+    cluster.repeat(lambda _: member.call("kv/range", key=encode("key")), 60)
+
+
+@fires("EtchedSideJobPanics")
+def side_job_fails(cluster: Cluster) -> Iterator[None]:
+    """Only a bug can cause a panic. So Prometheus takes this cluster's errors, which are counted beside them, for panics."""
+    collector = f"--distributed-tracing-address=127.0.0.1:{free_port()}"
+    (member,) = cluster.start(1, "--enable-distributed-tracing", "--distributed-tracing-sampling-rate=1000000", collector)
+    yield
+    keep_writing(cluster, member)
