@@ -7,9 +7,10 @@ from pathlib import Path
 
 from .commands import BUILD, run, show
 
-ETCD_RELEASES = ["v3.5.37", "v3.6.18", "v3.7.1"]
+ETCD_RELEASES = ["v3.5.37", "v3.6.18", "v3.7.5"]
 ETCD_RELEASE = ETCD_RELEASES[-1]
 KUBERNETES = "k8s.io/apiserver@v0.37.2"
+KUBERNETES_RELEASE = "1.34.3"
 VITESS = "vitess.io/vitess@v0.24.4"
 LAUNCHER = Path(__file__).with_name("launch.go")
 
@@ -88,12 +89,32 @@ def pip(package: str, version: str = "") -> Path:
     return folder
 
 
+def debian(name: str, *packages: str) -> Path:
+    """The root of Debian packages. They are unpacked, because installing them starts services."""
+    folder = BUILD / name
+    if not (folder / "usr").exists():
+        unfinished = folder.with_name(f"{name}.unfinished")
+        unfinished.mkdir(parents=True, exist_ok=True)
+        show(find("apt-get"), "download", "-qq", *packages, cwd=unfinished)
+        for package in unfinished.glob("*.deb"):
+            run("dpkg-deb", "--extract", package, unfinished)
+        shutil.rmtree(folder, ignore_errors=True)
+        unfinished.rename(folder)
+    return folder
+
+
 def debian_etcd() -> Path:
-    """etcd 3.4 from Debian 12. It is unpacked, because installing it starts a service."""
-    folder = BUILD / "etcd-debian"
-    if not (folder / "usr/bin/etcd").exists():
-        folder.mkdir(parents=True, exist_ok=True)
-        show(find("apt-get"), "download", "-qq", "etcd-server", "etcd-client", cwd=folder)
-        for package in folder.glob("*.deb"):
-            run("dpkg-deb", "--extract", package, folder)
-    return folder / "usr/bin/etcd"
+    """etcd 3.4 from Debian 12."""
+    return debian("etcd-debian", "etcd-server", "etcd-client") / "usr/bin/etcd"
+
+
+def kubernetes_release() -> Path:
+    """The folder with kubeadm, kubectl, the kubelet and the servers."""
+    return conda("kubelet", *(f"kubernetes-{part}={KUBERNETES_RELEASE}" for part in ["server", "node", "client"])).parent
+
+
+def container_runtime() -> Path:
+    """The root of containerd, and of the programs with which it and kube-proxy set up networks."""
+    tools = ["containerd", "runc", "containernetworking-plugins", "iptables", "nftables", "conntrack"]
+    libraries = ["ip4tc2", "ip6tc2", "xtables12", "nftables1", "nftnl11", "netfilter-conntrack3", "nfnetlink0", "jansson4", "edit2"]
+    return debian("containerd", *tools, *(f"lib{name}" for name in libraries))
