@@ -4,6 +4,8 @@ name: etched
 
 x-member: &member
   image: ${ETCHED_IMAGE:-localhost/etched:0.2.0}
+  # This user owns /var/lib/etched in the image, and so the volumes that are mounted there.
+  user: "65532:65532"
   restart: unless-stopped
   healthcheck:
     test: [CMD, etcdctl, endpoint, health]
@@ -12,7 +14,7 @@ x-member: &member
     start_period: 30s
 
 x-environment: &environment
-  ETCD_DATA_DIR: /var/lib/etcd
+  ETCD_DATA_DIR: /var/lib/etched
   ETCD_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
   ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
   ETCD_INITIAL_CLUSTER: a=http://a:2380,b=http://b:2380,c=http://c:2380
@@ -27,7 +29,7 @@ services:
       ETCD_ADVERTISE_CLIENT_URLS: http://a:2379
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://a:2380
     ports: ["127.0.0.1:2379:2379"]
-    volumes: ["data-a:/var/lib/etcd"]
+    volumes: ["data-a:/var/lib/etched"]
   b:
     <<: *member
     environment:
@@ -36,7 +38,7 @@ services:
       ETCD_ADVERTISE_CLIENT_URLS: http://b:2379
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://b:2380
     ports: ["127.0.0.1:22379:2379"]
-    volumes: ["data-b:/var/lib/etcd"]
+    volumes: ["data-b:/var/lib/etched"]
   c:
     <<: *member
     environment:
@@ -45,7 +47,7 @@ services:
       ETCD_ADVERTISE_CLIENT_URLS: http://c:2379
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://c:2380
     ports: ["127.0.0.1:32379:2379"]
-    volumes: ["data-c:/var/lib/etcd"]
+    volumes: ["data-c:/var/lib/etched"]
 
 volumes:
   data-a:

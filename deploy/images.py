@@ -57,6 +57,7 @@ def lay_out_general(root: Path, parts: Parts) -> None:
     put(root / "etc/ssl/certs/ca-certificates.crt", parts.ca_bundle)
     put(root / "usr/share/doc/etched/LICENSE", CONTAINERFILE.parents[1] / "LICENSE")
     put(root / "usr/share/doc/etched/NOTICES", parts.notices)
+    (root / "var/lib/etcd").mkdir(parents=True)
     (root / "tmp").mkdir()
     (root / "tmp").chmod(0o1777)
 

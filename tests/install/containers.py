@@ -12,6 +12,7 @@ from typing import Any
 
 from lib.commands import eventually, passed, run
 from lib.gateway import Gateway
+from lib.programs import ETCD_RELEASES
 
 NETWORK = "etched-install"
 ENGINE = """[containers]
@@ -56,9 +57,25 @@ def check_image(image: str) -> None:
     eventually("a healthy member", lambda: "true" in etcdctl("alone", "endpoint", "health", "--write-out=json"))
     bundle = subprocess.check_output(["podman", "cp", "alone:/etc/ssl/certs/ca-certificates.crt", "-"])
     assert b"BEGIN CERTIFICATE" in bundle
+    etcdctl("alone", "snapshot", "save", "/tmp/snapshot.db")
+    assert json.loads(run("podman", "exec", "alone", "etcdutl", "snapshot", "status", "/tmp/snapshot.db", "--write-out=json"))["revision"] == 1
     run("podman", "stop", "alone")
     assert run("podman", "wait", "alone").strip() == "0"
-    passed("the image runs as etcd's does, serves a probe that execs etcdctl, and has a CA bundle")
+    passed("the image runs as etcd's does, serves a probe that execs etcdctl, answers to etcdutl, and has a CA bundle")
+
+
+def check_kubeadm_image(archive: Path) -> None:
+    """tests/kubelet/kubeadm runs it under kubeadm."""
+    image = run("podman", "load", "--quiet", "--input", archive).split()[-1]
+    assert re.fullmatch(r"localhost/etched/etcd:3\.\d+\.\d+-etched\.\d+\.\d+\.\d+", image), image
+    run("podman", "create", "--network=none", "--name=for-kubeadm", image)
+    for release in ETCD_RELEASES:
+        name = "etcd-" + release.removeprefix("v").rpartition(".")[0]
+        version = run("podman", "run", "--rm", "--network=none", image, name, "--version")
+        assert f"etcd Version: {release.removeprefix('v')}\n" in version and "Etched" not in version, version
+        assert b"Apache License" in subprocess.check_output(["podman", "cp", f"for-kubeadm:/usr/share/doc/{name}/LICENSE", "-"])
+    assert "Etched Version" in run("podman", "run", "--rm", "--network=none", image, "etcd", "--version")
+    passed("the image for kubeadm has Etched as etcd, and each release of etcd with its license")
 
 
 def check_compose(work: Path, image: str) -> None:
@@ -76,13 +93,15 @@ def check_compose(work: Path, image: str) -> None:
         eventually("a put", lambda: a.put("key", "value"))
         for name in "abc":
             eventually("the health check", lambda: run("podman", "healthcheck", "run", f"etched-{name}-1") == "")
+            process = run("podman", "inspect", "--format={{.State.Pid}}", f"etched-{name}-1").strip()
+            assert Path("/proc", process).stat().st_uid != 0
         compose("down")
         compose("up", "--detach")
         assert b.contents() == c.contents() == {"key": "value"}
         compose("down", "--volumes")
     finally:
         service.terminate()
-    passed("Compose starts three healthy members, whose data outlives their containers")
+    passed("Compose starts three healthy members that are not root, and whose data outlives their containers")
 
 
 def start_pod(pod: dict[str, Any], image: str, volume: Path) -> None:

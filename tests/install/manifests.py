@@ -28,7 +28,6 @@ def validate(binary: Path, site: Site) -> dict[str, Any]:
         kubectl("apply", "--validate=strict", *arguments, "--filename=-", text=text)
 
     eventually("kube-apiserver", lambda: kubectl("get", "--raw=/readyz") and kubectl("get", "namespace", "default"))
-    apply("static-pod.yaml")
     apply("campaign.yaml")
     kubectl("label", "namespace", "default", "pod-security.kubernetes.io/warn=restricted")
     apply("statefulset.yaml", "--warnings-as-errors")

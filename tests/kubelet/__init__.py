@@ -11,5 +11,5 @@
             node.kubectl("rollout", "status", "statefulset/etched")
         writer.check()
 
-Needs root on x86-64 Debian with cgroup v1, Go, buildah, iproute2 and micromamba.
+Needs root on x86-64 Debian with cgroup v1, Go, buildah, curl, iproute2, procps and micromamba.
 """

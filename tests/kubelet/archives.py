@@ -14,15 +14,15 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from lib import programs
-from lib.commands import BUILD, ROOT
+from lib.commands import BUILD, ROOT, run
 
 sys.path.append(str(ROOT / "deploy"))
 import images
 
 FOLDER = BUILD / "images"
 LOADER = Path("/lib64/ld-linux-x86-64.so.2")
-# The tag that kubeadm asks for. The program is whichever release conda-forge has.
-COREDNS_TAG = "v1.12.1"
+# The tags that kubeadm asks for, whatever the programs' versions are. `boot` names the second too.
+COREDNS_TAG, PAUSE_TAG = "v1.12.1", "3.10.1"
 VERSION: str = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 
 
@@ -84,12 +84,22 @@ def of_programs(name: str, *files: Path, instructions: str = "") -> Image:
     return cached(name, list(files), lay_out, f"FROM scratch\nCOPY root/ /\nENV PATH=/usr/local/bin\n{instructions}\n")
 
 
+def pause() -> Image:
+    source = Path(__file__).with_name("pause.go")
+
+    def lay_out(root: Path) -> None:
+        root.mkdir()
+        run(programs.find("go"), "build", "-o", root / "pause", source)
+
+    return cached(f"localhost/pause:{PAUSE_TAG}", [source], lay_out, 'FROM scratch\nCOPY root/ /\nUSER 65535:65535\nENTRYPOINT ["/pause"]\n')
+
+
 def kubernetes() -> list[Image]:
     """All that kubeadm's pods need, except etcd."""
     folder, tag = programs.kubernetes_release(), f"v{programs.KUBERNETES_RELEASE}"
     servers = [f"kube-{name}" for name in ["apiserver", "controller-manager", "scheduler"]]
     return [
-        of_programs("localhost/pause:lab", programs.find("sleep"), instructions='USER 65535:65535\nENTRYPOINT ["sleep", "inf"]'),
+        pause(),
         of_programs(f"localhost/coredns:{COREDNS_TAG}", programs.conda("coredns", "coredns"), instructions='ENTRYPOINT ["coredns"]'),
         *(of_programs(f"localhost/{server}:{tag}", folder / server) for server in servers),
     ]
@@ -101,7 +111,9 @@ def etcd(release: str = programs.ETCD_RELEASES[1]) -> Image:
     return of_programs(f"localhost/etcd:{release.removeprefix('v')}-0", *tools)
 
 
-def of_server(given: Path, name: str, lay_out: Callable[[Path, images.Parts], None]) -> Image:
+def of_server(given: Path, suffix: str, name: str, lay_out: Callable[[Path, images.Parts], None]) -> Image:
+    if given.is_dir():
+        given = next(given.glob(f"*-linux-amd64.{suffix}.tar"), None) or sys.exit(f"{given} has no *-linux-amd64.{suffix}.tar")
     if given.suffix == ".tar":
         with tarfile.open(given) as archive:
             found = json.load(archive.extractfile("manifest.json") or sys.exit(f"{given} is not an image"))[0]["RepoTags"][0]
@@ -115,10 +127,10 @@ def of_server(given: Path, name: str, lay_out: Callable[[Path, images.Parts], No
 
 
 def etched(given: Path) -> Image:
-    """The general image: a release's archive, or one with the same layout around a server binary."""
-    return of_server(given, images.general_name(VERSION), images.lay_out_general)
+    """The general image: a release's, from its archive or its directory, or one with the same layout around a server binary."""
+    return of_server(given, "image", images.general_name(VERSION), images.lay_out_general)
 
 
 def etched_for_kubeadm(given: Path) -> Image:
-    """The image for kubeadm: a release's archive, or one with the same layout around a server binary."""
-    return of_server(given, images.kubeadm_name(VERSION), images.lay_out_kubeadm)
+    """The image for kubeadm: a release's, from its archive or its directory, or one with the same layout around a server binary."""
+    return of_server(given, "kubeadm-image", images.kubeadm_name(VERSION), images.lay_out_kubeadm)

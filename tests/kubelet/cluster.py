@@ -41,7 +41,9 @@ PROXY = {
 
 
 def write_documents(node: Node, path: str, *documents: Json) -> str:
-    node.path(path).write_text("\n---\n".join(map(json.dumps, documents)))
+    """Writes YAML with a line for each top-level key."""
+    texts = ("".join(f"{key}: {json.dumps(value)}\n" for key, value in it.items()) for it in documents)
+    node.path(path).write_text("---\n".join(texts))
     return path
 
 
@@ -67,8 +69,13 @@ def image_settings(etcd: Image) -> Json:
 
 
 def init(node: Node, etcd: Image) -> None:
-    """The node must have archives.kubernetes() and `etcd`. CoreDNS has no pods until start_services."""
+    """The node must have archives.kubernetes() and `etcd`."""
     node.run("kubeadm", "init", "--config", configure(node, image_settings(etcd)), seconds=600)
+    finish_init(node)
+
+
+def finish_init(node: Node) -> None:
+    """CoreDNS cannot run before start_services."""
     node.kubectl("--namespace=kube-system", "scale", "deployment/coredns", "--replicas=0")
     wait_until_ready(node)
 

@@ -9,7 +9,7 @@ import sys
 import threading
 import time
 
-from lib.commands import ROOT, eventually, run
+from lib.commands import eventually, run
 from lib.gateway import fetch
 from lib.members import Member, form_cluster, free_port
 
@@ -160,8 +160,6 @@ def create_objects(cluster):
     cluster.call("/apis/apps/v1/namespaces/test/deployments", "POST", metadata={"name": "web"}, spec=DEPLOYMENT)
     pods = "/api/v1/namespaces/test/pods"
     wait_for("the pods of a deployment", lambda: len(cluster.call(pods)["items"]) == 3)
-    validate = ["kubectl", f"--kubeconfig={cluster.folder}/super-admin.conf", "create", "--dry-run=server", "-f"]
-    run(*validate, ROOT / "deploy/static-pod.yaml")
 
 
 def require_programs() -> None:

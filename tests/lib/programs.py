@@ -7,6 +7,7 @@ from pathlib import Path
 
 from .commands import BUILD, run, show
 
+# deploy/images.py has the same list.
 ETCD_RELEASES = ["v3.5.37", "v3.6.18", "v3.7.5"]
 ETCD_RELEASE = ETCD_RELEASES[-1]
 KUBERNETES = "k8s.io/apiserver@v0.37.2"

@@ -44,6 +44,8 @@ GO: Needs = {"Go": lambda: needs.conda("go")}
 ETCD: Needs = GO | {"etcd": lambda: needs.etcd([ETCD_RELEASE], "etcdctl", "etcdutl")}
 EVERY_ETCD: Needs = ETCD | {"older releases of etcd": lambda: needs.etcd(ETCD_RELEASES, "etcdutl")}
 KUBERNETES: Needs = {"Kubernetes' server binaries": needs.kubernetes}
+KUBELETS: Needs = EVERY_ETCD | {"root on x86-64 Debian with cgroup v1, and a kubelet": needs.kubelets}
+KUBEADM_PAGE = ("docs/operate/kubeadm.md",)
 PROTOC = apt("protoc", "protobuf-compiler", "libprotobuf-dev")
 ARM64 = cross("aarch64-unknown-linux-musl") | apt("qemu-aarch64-static", "qemu-user-static")
 WINDOWS = cross("x86_64-pc-windows-gnu") | apt("wine", "wine", "wine64")
@@ -79,6 +81,7 @@ SUITES = [
         Suite(f"{'roll' if it == RELEASES[-1] else 'upgrade'}-{it}", 90, [f"tests/released/run roll {it} '' {{etched}}"], {"the Git history": needs.history})
         for it in reversed(RELEASES)
     ),
+    Suite("kubeadm-3.5", 45, ["tests/kubelet/kubeadm {etched} move return --etcd=3.5 --megabytes=20"], KUBELETS, KUBEADM_PAGE),
     Suite("seeds-all", 120, ["{sim} run --all --seeds 0..19"]),
     Suite("seeds-fresh", 120, ["{sim} run --all --seeds {seeds}"]),
     Suite("weeks", 90, ["{sim} run weeks --seeds 0..1"]),
@@ -95,5 +98,6 @@ SUITES = [
     *also_with_threads(Suite("soak", 75, ["tests/soak/run {etched} -churn 500ms"], GO)),
     Suite("coverage", 180, ["{sim} coverage --all --seeds 0..1"]),
     Suite("release-files", 240, ["deploy/release", "tests/install/release"], RELEASE_FILES),
+    Suite("kubeadm-release", 240, ["deploy/release", "tests/kubelet/kubeadm {target}/release-files"], RELEASE_FILES | KUBELETS, KUBEADM_PAGE),
     Suite("mutants", 480, ["{sim} mutants --seeds 0..299"]),
 ]

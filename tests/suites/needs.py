@@ -7,6 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from kubelet import lab
 from lib import programs
 from lib.commands import BUILD, ROOT, run, show
 
@@ -85,6 +86,17 @@ def containers() -> None:
     apt("ip", "iproute2")
     apt("systemd-analyze", "systemd")
     conda("docker-compose")
+
+
+def kubelets() -> None:
+    namespaces()
+    lab.require_machine()
+    for program in ["buildah", "curl"]:
+        apt(program)
+    apt("ip", "iproute2")
+    apt("pgrep", "procps")
+    programs.container_runtime()
+    programs.kubernetes_release()
 
 
 def history() -> None:
