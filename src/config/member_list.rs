@@ -1,9 +1,13 @@
 //! Members of a new cluster as text: `name=URL,name=URL`.
 
-use super::urls;
+use std::io;
+
 use super::values::FlagValues;
-use crate::node::InitialMember;
+use super::{flags, urls};
+use crate::node::{InitialMember, MembersFile};
 use crate::types::stored_url;
+
+pub const FILE_FLAG: &str = "members-file";
 
 /// Reads the members. One with several URLs is listed once for each. Errors: the fault, and what is allowed.
 pub fn parse(text: &str) -> Result<Vec<InitialMember>, String> {
@@ -18,6 +22,44 @@ pub fn parse(text: &str) -> Result<Vec<InitialMember>, String> {
         }
     }
     if members.is_empty() { Err("specify it as name=http://HOST:PORT,...".to_owned()) } else { Ok(members) }
+}
+
+/// Reads the `content` of the `--members-file` at `path`, in which lines separate members too. Errors: one line.
+pub fn parse_file(path: &str, content: io::Result<Vec<u8>>) -> Result<Vec<InitialMember>, String> {
+    let content =
+        content.map_err(|error| format!("cannot read --{FILE_FLAG} {path}: {error}; put the file there"))?;
+    let text = String::from_utf8_lossy(&content).replace('\n', ",");
+    parse(&text).map_err(|fault| format!("--{FILE_FLAG} {path}: {fault}; correct the file"))
+}
+
+/// Gives `--initial-cluster` the members in `--members-file`, which is read with `read_file`.
+pub fn take_from_file(values: &mut FlagValues, read_file: impl FnOnce(&str) -> io::Result<Vec<u8>>) {
+    let Some(path) = values.given(FILE_FLAG).filter(|path| !path.is_empty()).map(str::to_owned) else {
+        return;
+    };
+    if !values.is_on("replace-lost-member") {
+        let line =
+            format!("--{FILE_FLAG} needs --replace-lost-member, by which new members join; add that flag");
+        values.problems.add(line);
+    }
+    if values.given("initial-cluster").is_some_and(|list| !list.is_empty()) {
+        values
+            .problems
+            .add(format!("--{FILE_FLAG} takes the place of --initial-cluster; remove one of them"));
+    }
+    match parse_file(&path, read_file(&path)) {
+        Ok(members) => {
+            let flag = flags::find("initial-cluster").expect("the flag exists");
+            values.set(flag, members.iter().map(write).collect::<Vec<_>>().join(","), "");
+        }
+        Err(line) => values.problems.add(line),
+    }
+}
+
+/// `--members-file`, after [`take_from_file`].
+pub fn file(values: &FlagValues) -> Option<MembersFile> {
+    let path = values.given(FILE_FLAG).filter(|path| !path.is_empty())?.to_owned();
+    Some(MembersFile { path, members: parse(values.given("initial-cluster")?).ok()?, parse: parse_file })
 }
 
 /// A member as [`parse`] reads it.

@@ -14,7 +14,7 @@ const PROTECTIONS: &[&str] = &[
     "peer-cert-allowed-cn", "peer-cert-allowed-hostname",
     "cipher-suites", "tls-min-version", "tls-max-version",
     "discovery-cacert", "discovery-cert", "discovery-key", "discovery-insecure-transport",
-    "auth-token", "auth-token-ttl", "bcrypt-cost", "host-whitelist", "enable-grpc-gateway",
+    "enable-auth", "auth-token", "auth-token-ttl", "bcrypt-cost", "host-whitelist", "enable-grpc-gateway",
     "abort-takeover", "config-file", "data-dir",
 ];
 

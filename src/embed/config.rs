@@ -41,7 +41,10 @@ impl<H: Host> Config<H> {
     }
 
     pub(crate) fn values(flags: Vec<String>, variables: Vec<(String, String)>) -> FlagValues {
-        arguments::read(flags, variables, |path| config_file::decode(H::Runtime::read_file(path)?))
+        let mut values =
+            arguments::read(flags, variables, |path| config_file::decode(H::Runtime::read_file(path)?));
+        member_list::take_from_file(&mut values, H::Runtime::read_file);
+        values
     }
 
     pub(crate) fn from_values(host: H, values: &FlagValues) -> Result<Self, Error> {

@@ -1,5 +1,7 @@
 //! The configuration of a node.
 
+use std::io;
+
 use super::AutoCompaction;
 use crate::backup::archive::BackupSettings;
 use crate::node::jwt::JwtSettings;
@@ -14,6 +16,18 @@ pub struct InitialMember {
     /// The peer URLs, unchanged.
     pub peer_urls: Vec<String>,
 }
+
+/// `--members-file`.
+#[derive(Clone, Debug)]
+pub struct MembersFile {
+    pub(crate) path: String,
+    /// What it listed at the start.
+    pub(crate) members: Vec<InitialMember>,
+    /// Takes the path and the result of reading it. Errors: one line with the remedy.
+    pub(crate) parse: ParseMembers,
+}
+
+type ParseMembers = fn(&str, io::Result<Vec<u8>>) -> Result<Vec<InitialMember>, String>;
 
 /// The configuration of a node.
 #[derive(Clone, Debug)]
@@ -30,6 +44,8 @@ pub struct NodeConfig {
     pub force_new_cluster: bool,
     /// Whether members that have lost their data are replaced by new ones (`--replace-lost-member`).
     pub replace_lost_member: bool,
+    /// The voters that the cluster should have.
+    pub members_file: Option<MembersFile>,
     /// Whether changes of the membership that endanger the quorum are refused.
     pub strict_reconfig_check: bool,
     /// Maximum number of learners.
@@ -96,6 +112,8 @@ pub struct NodeConfig {
     pub hashes_at_a_time: usize,
     /// Maximum number of reads of many keys that run at the same time; at least 1.
     pub slow_reads_at_a_time: usize,
+    /// Whether the member enables authentication before it serves clients (`--enable-auth`).
+    pub enables_auth: bool,
     /// Time after which an unused token expires (etcd:A14).
     pub auth_token_ttl_ms: u64,
     /// Signs tokens instead of keeping them in memory (etcd:A15).
@@ -126,6 +144,7 @@ impl NodeConfig {
             founding_wait_ms: 0,
             force_new_cluster: false,
             replace_lost_member: false,
+            members_file: None,
             strict_reconfig_check: true,
             max_learners: limits::MAX_LEARNERS,
             sync: true,
@@ -158,6 +177,7 @@ impl NodeConfig {
             bcrypt_cost: limits::BCRYPT_COST,
             hashes_at_a_time: 1,
             slow_reads_at_a_time: 1,
+            enables_auth: false,
             auth_token_ttl_ms: limits::AUTH_TOKEN_TTL_MS,
             jwt: None,
             extensive_metrics: false,

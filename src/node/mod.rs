@@ -50,13 +50,14 @@ pub(crate) use backup::{BackgroundHash, Losses, Salvaged, salvage};
 pub use backup::{Restored, SnapshotStream, StreamStep, Survivor};
 pub(crate) use backup::{restore, takeover};
 pub use concurrency::{ElectionObserver, LeaderKey, QueueKey};
-pub use config::{InitialMember, NodeConfig};
+pub use config::{InitialMember, MembersFile, NodeConfig};
 pub(crate) use directory::recovery::Recovery;
 pub use directory::storage::Imported;
 pub use integrity::DIVERGED;
 #[cfg(mutants)]
 pub use lease::keeper;
 pub use lease::{KeepAliveResponse, KeepAliveSession};
+pub(crate) use members::file::is_empty as is_empty_member;
 pub(crate) use members::forced;
 pub use members::{EndReason, Versions};
 pub use metrics::Metrics;

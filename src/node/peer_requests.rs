@@ -13,7 +13,7 @@ use crate::backup::snapshot::json_of;
 use crate::raft::{NodeRequestHandler, PeerLimits};
 use crate::runtime::{Runtime, timeout};
 use crate::store::codec::peer::{Refusal, Reply, Request};
-use crate::store::codec::{lease_reading, memory, outcome, settings};
+use crate::store::codec::{lease_reading, members_file, memory, outcome, settings};
 use crate::types::limits::MAX_TICK_RENEWALS;
 
 /// The largest frame of another member, as a multiple of the budget for all of them.
@@ -78,6 +78,9 @@ impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
             }
             if let Some(question) = settings::decode_question(&question) {
                 return Some(node?.answer_settings(question).await);
+            }
+            if question == members_file::QUESTION {
+                return node?.answer_members_file().await;
             }
             match memory::decode_question(&question) {
                 Some(index) => node?.space_guard().report_memory(index).await,

@@ -48,9 +48,9 @@ pub use adapter::snapshot_chunks::AppliedState;
 pub(crate) use leader_call::ProposalError;
 pub use leader_call::{CallError, LeaderRequest};
 pub use membership::ChangeRules;
-pub(crate) use membership::NOT_LISTED;
 pub use membership::first_entry::Start;
 pub(crate) use membership::first_entry::begin_restored;
+pub(crate) use membership::{FOUNDING, NOT_LISTED};
 pub(crate) use open::OpenStorage;
 pub use open::{ConsensusConfig, ConsensusError};
 pub use peer::Objection;
@@ -108,6 +108,8 @@ struct RaftMember<R: Runtime> {
     change_rules: std::sync::Mutex<ChangeRules>,
     /// Replacements of members that have lost their data, while this member leads.
     replacements: Mutex<membership::Replacements>,
+    /// The members that the cluster should have.
+    listed: Mutex<membership::Listed>,
     /// Serves requests that are no part of the consensus. Set by the node.
     node_handler: OnceLock<Box<dyn NodeRequestHandler>>,
     peer_limits: peer::SharedLimits,

@@ -180,6 +180,7 @@ impl<R: Runtime> Consensus<R> {
             member_change: tokio::sync::Mutex::new(()),
             change_rules: config.change_rules.into(),
             replacements: Mutex::default(),
+            listed: Mutex::default(),
             node_handler: OnceLock::new(),
             peer_limits: Default::default(),
             stopped: watch::channel(false).0,

@@ -304,13 +304,21 @@ struct Start {
     verdict: Verdict,
     strangers: usize,
     has_donors: bool,
+    is_added_again: bool,
 }
 
 impl Start {
     /// The member's own flags, in a cluster that accepts it.
     fn usual(folder: &Folder) -> Start {
         let config = NodeConfig::new("m0", (0..folder.size).map(initial).collect());
-        Start { config, runs_elsewhere: false, verdict: Verdict::Quorum, strangers: 0, has_donors: true }
+        Start {
+            config,
+            runs_elsewhere: false,
+            verdict: Verdict::Quorum,
+            strangers: 0,
+            has_donors: true,
+            is_added_again: false,
+        }
     }
 
     fn new(folder: &Folder, input: &mut Input<'_>) -> Start {
@@ -329,7 +337,8 @@ impl Start {
             _ => Verdict::End(input.pick(&[Removed, OldCopy, OtherDirectory])),
         };
         let (runs_elsewhere, strangers) = (input.below(8) == 7, input.pick(&[0, 0, 1, 2]));
-        Start { config, runs_elsewhere, verdict, strangers, has_donors: !input.coin() }
+        let has_donors = !input.coin();
+        Start { config, runs_elsewhere, verdict, strangers, has_donors, is_added_again: has_donors }
     }
 
     /// The last plan, unless the start was refused or interrupted.
@@ -374,6 +383,19 @@ impl Start {
                 members.retain(|_| self.has_donors);
                 answers.donors.replace(members).is_some()
             }
+            Question::Successor => {
+                let successor = Identity {
+                    member_id: 1,
+                    cluster_id: 1,
+                    directory: 0,
+                    is_founder: false,
+                    has_old_files: false,
+                    members: Vec::new(),
+                };
+                let answer =
+                    if self.is_added_again { Ok(successor) } else { Err("it is not listed".to_owned()) };
+                answers.successor.replace(answer).is_some()
+            }
         };
         assert!(!is_repeated, "a question was asked twice");
     }
@@ -385,6 +407,11 @@ impl Start {
             Plan::Create => folder.held().is_none() && folder.identity == Part::Missing,
             Plan::Discard => is_blank && folder.is_sound(),
             Plan::Replace => folder.has_old_files && !self.config.force_new_cluster,
+            Plan::HandOver(_) => {
+                let is_meant = self.config.name == "m0" && self.config.joins_existing_cluster;
+                let is_gone = self.verdict == Verdict::End(Objection::Removed) && !self.runs_elsewhere;
+                is_meant && is_gone && self.is_added_again && folder.is_sound()
+            }
             Plan::Pull { .. } => {
                 let is_accepted = !self.runs_elsewhere && !matches!(self.verdict, Verdict::End(_));
                 let is_own = self.config.name == "m0" || folder.size == 1;

@@ -3,7 +3,7 @@
 
 use super::flags::Given;
 use super::host::UtilHost;
-use super::new_directory;
+use super::{first_member, new_directory};
 use crate::backup::archive::{
     Archive, Audit, RESIDENT_BYTES, Span, Target, audit, restore, status, unreadable_sections,
 };
@@ -71,10 +71,13 @@ pub(super) fn cluster_id(given: &Given) -> Result<Option<u64>, String> {
 }
 
 /// The text to print. Errors: one line for each problem.
-pub(super) async fn run_restore(host: &impl UtilHost, given: Given) -> Result<String, String> {
+pub(super) async fn run_restore(host: &impl UtilHost, mut given: Given) -> Result<String, String> {
     let target = given.text(AT).map_or(Ok(Target::Newest), target)?;
     let cluster_id = cluster_id(&given)?;
     let raise = new_directory::raise(&given, false)?;
+    if let Some(text) = first_member::prepare(host, &mut given).await? {
+        return Ok(text);
+    }
     let options = new_directory::options(host, &given)?;
     let usage = "etched util backup restore URL --at=REVISION|TIME --data-dir=DIR";
     let archive = open(host, &given, usage)?;

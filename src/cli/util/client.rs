@@ -174,7 +174,7 @@ pub(super) fn explain_all<'a>(errors: impl Iterator<Item = (&'a String, &'a Call
     Vec::from_iter(errors.map(|(url, error)| explain(url, error)).chain(advice)).join("; ")
 }
 
-fn tls_settings(given: &Given) -> Result<TlsSettings, String> {
+pub(super) fn tls_settings(given: &Given) -> Result<TlsSettings, String> {
     let file = |flag| given.text(flag).map(|path| FileFlag { flag, path: path.to_owned() });
     Ok(TlsSettings {
         certificate: match (file("cert"), file("key")) {

@@ -207,13 +207,20 @@ pub(super) const COMMANDS: &[Command] = &[
         operands: "URL",
         summary: "Create a data directory from a continuous backup",
         details: "Run it once for each member of the new cluster, with the same --at. Its first start \
-                  raises the revision, so that clients resync.",
+                  raises the revision, so that clients resync. With --members-file, it can run before \
+                  every start: only the first listed member restores, and only while all are empty.",
         example: "s3://backups/etched --at=2026-01-31T12:00:00Z --data-dir=/var/lib/etched",
         flag_groups: &[
             &[value("at", "REVISION|TIME", "The state to restore (default: the newest)")],
             BACKUP_KEY,
             BACKUP_CLUSTER,
             NEW_DIRECTORY,
+            &[
+                value("members-file", "FILE", "The members' --members-file, instead of the peer URLs"),
+                value("cacert", "FILE", "CAs that verify the peer ports of those members"),
+                value("cert", "FILE", "Client certificate for those ports"),
+                value("key", "FILE", "Private key of the client certificate"),
+            ],
         ],
     },
     Command {

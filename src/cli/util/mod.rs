@@ -8,6 +8,7 @@ mod commands;
 mod du;
 mod etcd_sources;
 mod export;
+mod first_member;
 mod flags;
 mod host;
 mod log;

@@ -95,6 +95,8 @@ pub const SECTIONS: &[(&str, &[Flag])] = &[
             "after a loss of quorum, permanently remove all other members and continue with this one; acts once"),
         flag("replace-lost-member", Switch, "false",
             "if this member has lost its data, remove its old ID and rejoin automatically"),
+        flag("members-file", File, "",
+            "file that lists the voters as name=URL, instead of --initial-cluster; the cluster follows its changes"),
         flag("take-over-etcd", Switch, "false",
             "start on an etcd member's data directory, to move its cluster to Etched one member at a time"),
         flag("abort-takeover", Switch, "false",
@@ -155,6 +157,8 @@ pub const SECTIONS: &[(&str, &[Flag])] = &[
             "how far back a point-in-time restore can go; older objects are deleted"),
     ]),
     ("Authentication", &[
+        flag("enable-auth", Switch, "false",
+            "enable authentication before serving clients; the user root is created for certificates with that name"),
         flag("auth-token", Text, "simple",
             "token type: simple, or jwt,sign-method=METHOD,priv-key=FILE,pub-key=FILE,ttl=5m"),
         flag("auth-token-ttl", Clamped(0, MAX_U32), "300",

@@ -26,7 +26,9 @@ pub fn members(values: &FlagValues, problems: &mut Problems) -> Option<Vec<Initi
     }
     let Some(own) = members.iter().find(|member| member.name == own_name) else {
         let own = own_urls.join(",");
-        let line = format!("--initial-cluster does not include this member; add {own_name}={own}");
+        let list =
+            if member_list::file(values).is_some() { member_list::FILE_FLAG } else { "initial-cluster" };
+        let line = format!("--{list} does not include this member; add {own_name}={own}");
         problems.add_for(&["initial-advertise-peer-urls"], line);
         return None;
     };

@@ -15,7 +15,7 @@ use super::backup::BackupOptions;
 use super::discovery::{self, Discovery};
 use super::log::{self, LogSettings};
 use super::values::{FlagValues, Problems};
-use super::{duration, feature_gates, spans, takeover, tls, urls};
+use super::{duration, feature_gates, member_list, spans, takeover, tls, urls};
 use crate::api::ServerOptions;
 use crate::node::{AutoCompaction, InitialMember, NodeConfig};
 use crate::transport::tls::TlsSettings;
@@ -151,6 +151,8 @@ fn node_config(
         founding_wait_ms: initial_cluster::founding_wait_ms(values),
         force_new_cluster: values.is_on("force-new-cluster"),
         replace_lost_member: values.is_on("replace-lost-member"),
+        members_file: member_list::file(values),
+        enables_auth: values.is_on("enable-auth"),
         strict_reconfig_check: values.is_on("strict-reconfig-check"),
         max_learners: values.number("max-learners"),
         auto_leader_transfer: values.is_on("auto-leader-transfer"),

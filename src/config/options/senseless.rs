@@ -34,6 +34,9 @@ pub fn check(values: &FlagValues, problems: &mut Problems) {
     if values.given("data-dir") == Some("") {
         problems.add("--data-dir is empty; set it with --data-dir=DIRECTORY".to_owned());
     }
+    if values.is_on("enable-auth") && !values.is_on("client-cert-auth") {
+        problems.add("--enable-auth would lock everyone out, because root logs in with a certificate; add --client-cert-auth".to_owned());
+    }
     if values.is_on("enable-v2") && !["", "not-yet"].contains(&values.text("v2-deprecation")) {
         problems
             .add("--v2-deprecation turns off the API that --enable-v2 serves; remove one of them".to_owned());

@@ -1,15 +1,42 @@
 //! The management of users and roles. Changes are checked when they are applied, queries on the view that
 //! answers them.
 
+use std::time::Duration;
+
 use super::Password;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::node::lists::are_many;
 use crate::runtime::Runtime;
-use crate::state::auth::Auth;
+use crate::state::auth::{Auth, ROOT};
 use crate::types::{AuthCommand, Command, Error, Permission};
 
+/// Pause after a step of `--enable-auth` has failed.
+const ENABLE_RETRY: Duration = Duration::from_millis(500);
+
 impl<R: Runtime> Node<R> {
+    /// Enables authentication. A missing user root is added without a password. Other members may do the same meanwhile.
+    pub(in crate::node) async fn enable_auth(&self) {
+        let root = || ROOT.to_owned();
+        loop {
+            let auth = self.view().auth().clone();
+            let step = match auth.user(ROOT) {
+                _ if auth.is_enabled() => return,
+                None => AuthCommand::UserAdd { name: root(), password_hash: Vec::new(), no_password: true },
+                Some(_) if auth.role(ROOT).is_none() => AuthCommand::RoleAdd { name: root() },
+                Some(user) if user.roles().any(|role| role == ROOT) => AuthCommand::Enable,
+                Some(_) => AuthCommand::UserGrantRole { user: root(), role: root() },
+            };
+            sometimes!("a member enables authentication at its start");
+            if let Err(error) = self.auth_change(step, RequestContext::default()).await {
+                R::sleep(ENABLE_RETRY).await;
+                if self.view().auth().revision() == auth.revision() && !self.view().auth().is_enabled() {
+                    tracing::warn!(%error, "--enable-auth has not succeeded yet, so no client is served; will retry");
+                }
+            }
+        }
+    }
+
     /// Auth.UserAdd; without a password nobody can log in as this user.
     ///
     /// Errors: UserEmpty, UserAlreadyExist, PasswordTooLong; as [`Node::auth_change`].
@@ -84,7 +111,7 @@ impl<R: Runtime> Node<R> {
         view.auth().permit_role_get(view.user_of(context.login)?, name)?;
         let role = view.auth().role(name).cloned().ok_or(Error::RoleNotFound)?;
         let is_long = are_many(role.ranges().map(|range| range.key.len() + range.range_end.len()));
-        let (is_listed, header) = (name != crate::state::auth::ROOT, self.header({ view }.revision()));
+        let (is_listed, header) = (name != ROOT, self.header({ view }.revision()));
         self.make_list(is_long, context, move || finish(is_listed.then(|| role.list()), header)).await
     }
 

@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use super::inventory::Stored;
 use super::plan::{Answers, Patience, Question, Verdict};
 use crate::node::NodeConfig;
+use crate::node::members::find_successor;
 use crate::raft::{Objection, Standing, exchange};
 use crate::runtime::{Runtime, timeout};
 use crate::store::codec::frame::Kind;
@@ -32,8 +33,8 @@ pub(super) struct Peers<'a, R: Runtime> {
 }
 
 impl<R: Runtime> Peers<'_, R> {
-    /// Adds the answer to `question` to `answers`.
-    pub async fn ask(&self, question: Question, answers: &mut Answers) {
+    /// Adds the answer to `question` about the folder `disk` to `answers`.
+    pub async fn ask(&self, question: Question, disk: &R::Disk, answers: &mut Answers) {
         match question {
             Question::RunsElsewhere(patience) => {
                 answers.runs_elsewhere = Some(self.runs_elsewhere(patience).await)
@@ -50,6 +51,13 @@ impl<R: Runtime> Peers<'_, R> {
             Question::Donors(members, patience) => {
                 let (verdict, donors) = self.find_donors(&members, patience).await;
                 (answers.standing, answers.donors) = (Some(verdict), Some(donors));
+            }
+            Question::Successor => {
+                let others: Vec<Member> = self.stored.others().cloned().collect();
+                answers.successor = Some(match self.stored.own() {
+                    Some(own) => Box::pin(find_successor::<R>((self.net, disk), own, &others)).await,
+                    None => Err("its peer URLs are not known".to_owned()),
+                });
             }
         }
     }

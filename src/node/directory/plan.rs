@@ -13,7 +13,7 @@ use crate::state::members::id;
 use crate::store::codec::identity::Identity;
 use crate::types::{Member, OpenError};
 
-/// The next step of a start. The member opens after each of the last four.
+/// The next step of a start. The member opens after each of the last five.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Plan {
     /// Asks the other members, and plans again.
@@ -24,6 +24,8 @@ pub enum Plan {
     Discard,
     /// Writes the identity of a new member.
     Create,
+    /// Gives the folder to this member, which was added in the place of the removed one, and goes on as `Replace`.
+    HandOver(Identity),
     /// Moves aside the files of the member that this one has replaced.
     Replace,
     /// Replaces the corrupt checkpoint by the state of another member.
@@ -71,6 +73,8 @@ pub enum Question {
     Strangers(Vec<Member>),
     /// Which of these accept this member? If [`Patience::Long`], they may be starting too.
     Donors(Vec<Member>, Patience),
+    /// Was a new member added at the URLs of this removed one, and can the folder hold both?
+    Successor,
 }
 
 /// How long a question waits for members that do not answer.
@@ -93,6 +97,8 @@ pub struct Answers {
     pub strangers: Option<usize>,
     /// See [`Question::Donors`], which sets `standing` too.
     pub donors: Option<Vec<Member>>,
+    /// See [`Question::Successor`]. Its error is the reason in words.
+    pub successor: Option<Result<Identity, String>>,
 }
 
 /// What the other members say of this one.
@@ -142,6 +148,7 @@ fn assert_keeps_data(files: &Files, plan: &Plan) {
             let is_handed_over = matches!(identity, Some(Ok(Identity { has_old_files: true, .. })));
             assert!(is_handed_over, "only the files of a replaced member are moved aside");
         }
+        Plan::HandOver(_) => assert!(is_whole, "only files that fit together are handed over"),
         Plan::Change(Change::MendLog) => assert!(files.is_log_mendable, "a mended log lacks no entry"),
         Plan::Change(Change::DropCheckpoint) => {
             let has_all = |it: Stored<'_>| it.log.purged.is_none() && it.log.last.is_some();
@@ -305,11 +312,10 @@ impl Planner<'_> {
         if self.flags.have_other_founders(stored) {
             return Ok(Plan::Discard);
         }
-        let is_leftover = match stored.others().next() {
-            None => self.check_alone(stored).map(|()| false)?,
-            Some(_) => self.ask_cluster(files, stored)?,
-        };
-        Ok(if is_leftover { Plan::Discard } else { Plan::Open { is_forced: false } })
+        match stored.others().next() {
+            None => self.check_alone(stored).map(|()| Plan::Open { is_forced: false }),
+            Some(_) => self.ask_cluster(files, stored),
+        }
     }
 
     /// Refuses `--force-new-cluster` for a member without data, unless it begins a cluster by itself anyway.
@@ -362,8 +368,8 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// Refuses a member that its cluster does not accept. True if it is only what an earlier attempt to join has left.
-    fn ask_cluster(&self, files: &Files, stored: &Stored<'_>) -> Result<bool, Stop> {
+    /// Refuses a member that its cluster does not accept. Discards what an earlier attempt to join has left.
+    fn ask_cluster(&self, files: &Files, stored: &Stored<'_>) -> Result<Plan, Stop> {
         let (config, id) = (self.flags.config, stored.identity.member_id);
         let wrong_directory = |own: &Member| {
             let fault = self.flags.belongs_to(self.path, own);
@@ -387,15 +393,29 @@ impl Planner<'_> {
             config.replace_lost_member
                 && (stored.is_blank() || is_replaceable(objection, listed, stored.identity.directory))
         };
+        let open = Ok(Plan::Open { is_forced: false });
         let refusal = match (self.standing(Patience::Short)?, not_meant) {
             // The proposer may not answer yet, and the other cluster may be left from an earlier takeover.
-            (Verdict::OtherCluster, _) if files.is_taken_over => return Ok(false),
-            (Verdict::End(Objection::Removed) | Verdict::OtherCluster, _) if is_leftover => return Ok(true),
+            (Verdict::OtherCluster, _) if files.is_taken_over => return open,
+            (Verdict::End(Objection::Removed) | Verdict::OtherCluster, _) if is_leftover => {
+                return Ok(Plan::Discard);
+            }
             (Verdict::End(_), Some(other)) => wrong_directory(other),
-            (Verdict::End(objection), _) if is_replaced(objection) => return Ok(false),
+            (Verdict::End(objection), _) if is_replaced(objection) => return open,
+            (Verdict::End(Objection::Removed), _)
+                if config.joins_existing_cluster && !config.force_new_cluster =>
+            {
+                match self.answers.successor.as_ref().ok_or(Stop::Ask(Question::Successor))? {
+                    Ok(successor) => return Ok(Plan::HandOver(successor.clone())),
+                    Err(reason) => OpenError::Config(format!(
+                        "{}; it cannot rejoin in this directory: {reason}",
+                        advice::removed(id, own.as_ref())
+                    )),
+                }
+            }
             (Verdict::End(Objection::Removed), _) => OpenError::Config(advice::removed(id, own.as_ref())),
             (Verdict::End(_), _) => OpenError::Damaged(advice::lost_data(id, own.as_ref())),
-            (Verdict::Quorum | Verdict::OtherCluster | Verdict::Unknown, _) => return Ok(false),
+            (Verdict::Quorum | Verdict::OtherCluster | Verdict::Unknown, _) => return open,
         };
         Err(refusal.into())
     }

@@ -12,7 +12,7 @@ use super::survey::{Data, Survey, survey};
 use crate::legacy::format_1;
 use crate::node::advice::Damage;
 use crate::node::members::identity;
-use crate::runtime::{Disk, Runtime};
+use crate::runtime::{Disk, Observation, Runtime};
 use crate::store::checkpoint::discard_manifest;
 use crate::store::codec::identity::Identity;
 use crate::transport::tls::SecureNet;
@@ -53,7 +53,7 @@ impl<'a, R: Runtime> Startup<'a, R> {
             match plan(&found.inventory, self.flags, &self.answers, &self.changes)? {
                 Plan::Ask(question) => {
                     let mut answers = std::mem::take(&mut self.answers);
-                    self.peers(&found).ask(question, &mut answers).await;
+                    self.peers(&found).ask(question, disk, &mut answers).await;
                     self.answers = answers;
                 }
                 plan => return Ok(Decision(plan, found)),
@@ -90,6 +90,12 @@ impl<'a, R: Runtime> Startup<'a, R> {
                 }
                 Plan::Discard => return Ok(None),
                 Plan::Create => break identity::create_for::<R>(disk, self.net, config).await?,
+                Plan::HandOver(successor) => {
+                    sometimes!("a removed member that was added again starts on its old directory");
+                    identity::hand_over::<R>(disk, successor, true).await?;
+                    R::observe(Observation::Replaced);
+                    break identity::take_possession(disk).await?;
+                }
                 Plan::Replace => break identity::take_possession(disk).await?,
                 Plan::Pull { donors, refusal } => {
                     let requests = self.peers(&found).snapshot_requests(&donors);

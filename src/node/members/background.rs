@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{downgrade, level};
+use super::{downgrade, file, level};
 use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::runtime::{Runtime, SideJob, select};
@@ -22,6 +22,9 @@ pub(in crate::node) fn start<R: Runtime>(node: &Node<R>) {
     R::spawn("acknowledged", record_acknowledged(node.clone())).detach();
     R::spawn("level", level::follow_members(node.clone())).detach();
     node.start_side_job(SideJob::Maintenance, downgrade::end_when_complete);
+    if node.config().members_file.is_some() {
+        node.start_side_job(SideJob::Maintenance, file::follow);
+    }
 }
 
 /// Publishes this member's name, client URLs and data directory through the log, until it succeeds once (etcd:CL11).

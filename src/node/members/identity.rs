@@ -102,7 +102,7 @@ pub(in crate::node) async fn create<R: Runtime>(
 
 /// Gives the data directory to the member that replaces its old one. The next start moves the old files aside if
 /// the member `has_data`, and removes them otherwise.
-pub(super) async fn hand_over<R: Runtime>(
+pub(in crate::node) async fn hand_over<R: Runtime>(
     disk: &R::Disk,
     mut identity: Identity,
     has_data: bool,

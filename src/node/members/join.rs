@@ -14,9 +14,9 @@ use crate::transport::tls::SecureNet;
 use crate::types::OpenError;
 
 /// Time limit for the answer of one member.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Rounds in which all members are asked. The member that was just added may not be known everywhere.
-const ROUNDS: u32 = 5;
+pub(super) const ROUNDS: u32 = 5;
 /// Election timeouts for which a member asks to be replaced. The leader may make it wait for sixty.
 const REPLACEMENT_ELECTIONS: u64 = 80;
 /// Pause between two rounds.

@@ -2,6 +2,7 @@
 
 pub(super) mod background;
 mod downgrade;
+pub(crate) mod file;
 pub(crate) mod forced;
 pub(super) mod identity;
 mod join;
@@ -11,7 +12,7 @@ mod refused;
 
 pub use downgrade::Versions;
 pub use refused::EndReason;
-pub(super) use refused::is_replaceable;
+pub(super) use refused::{find_successor, is_replaceable};
 
 use std::time::Duration;
 
@@ -182,6 +183,9 @@ impl<R: Runtime> Node<R> {
         self.note_etcd_cluster_id();
         if self.inner.config.checks_data_first {
             self.confirm_data().await;
+        }
+        if self.inner.config.enables_auth {
+            self.enable_auth().await;
         }
         self.warn_if_v2_is_closed();
         R::observe(Observation::Serving);

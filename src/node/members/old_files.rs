@@ -1,7 +1,8 @@
 //! The files of a member that another one has replaced in its data directory.
 //!
 //! Nothing proves that the cluster has all their data, so they move to a folder that is a data directory by itself.
-//! There is at most one such folder, and only an operator removes it.
+//! Only an operator removes it. A second loss of data waits for that, because something keeps going wrong. A removal
+//! is deliberate, so a removed member may leave further folders while half of the volume is free.
 
 use std::io::{self, ErrorKind};
 
@@ -18,23 +19,38 @@ fn folder(successor: u64) -> String {
     format!("{PREFIX}{successor:x}")
 }
 
+/// The size of the checkpoint. Errors: the reason in words.
+pub(super) async fn saved_bytes(disk: &impl Disk) -> Result<u64, String> {
+    let (mut bytes, failed) = (0, |error| format!("cannot read {}: {error}", disk.display()));
+    for name in names_in(disk, checkpoint::DIRECTORY).await.map_err(failed)? {
+        if name != checkpoint::RESERVE {
+            let file = disk.open(&format!("{}/{name}", checkpoint::DIRECTORY), OpenMode::Read).await;
+            bytes += file.map_err(failed)?.len().await.map_err(failed)?;
+        }
+    }
+    Ok(bytes)
+}
+
 /// Whether a store of `bytes` can be kept beside its successor. Errors: the reason in words.
-pub(super) async fn check_room(disk: &impl Disk, bytes: u64) -> Result<(), String> {
+pub(super) async fn check_room(disk: &impl Disk, bytes: u64, is_removed: bool) -> Result<(), String> {
     let (path, failed) = (disk.display(), |error| format!("cannot read {}: {error}", disk.display()));
+    let free = disk.free_bytes("").await.map_err(failed)?;
+    let allows_more = is_removed && free >= disk.volume_bytes("").await / 2;
     for name in disk.list("").await.map_err(failed)?.iter().filter(|name| name.starts_with(PREFIX)) {
         // An interrupted replacement leaves a folder without data.
-        if disk.list(name).await.map_err(failed)?.iter().any(|inner| inner == wal::DIRECTORY) {
+        if !allows_more && disk.list(name).await.map_err(failed)?.iter().any(|inner| inner == wal::DIRECTORY)
+        {
             return Err(format!(
                 "{path}/{name} still has the data of an earlier replacement; move that folder elsewhere or delete it"
             ));
         }
     }
-    match disk.free_bytes("").await.map_err(failed)? {
-        free if free < bytes => Err(format!(
+    if free < bytes {
+        return Err(format!(
             "{path} has {free} bytes free, but needs {bytes} to keep the old data beside the new"
-        )),
-        _ => Ok(()),
+        ));
     }
+    Ok(())
 }
 
 /// Makes [`clear`] keep the files. `identity` is the name of the old member's.

@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 
-use super::join::{ask_members, question, replacement_rounds};
+use super::join::{ROUNDS, ask_members, question, replacement_rounds};
 use super::{identity, old_files};
 use crate::node::{Node, advice};
 use crate::raft::Objection;
 use crate::runtime::{Disk, Either, Observation, Runtime, select};
+use crate::store::codec::identity::Identity;
+use crate::transport::tls::SecureNet;
 use crate::types::Member;
 
 /// Pause before a member whose data differs asks for its replacement again.
@@ -25,7 +27,7 @@ pub enum EndReason {
     Removed,
     /// Its data directory is empty or an old copy, so it has forgotten what it acknowledged.
     LostData,
-    /// It had lost its data. The next start in the same directory is a new member of the cluster.
+    /// It had lost its data, or had none yet. The next start in the same directory is a new member of the cluster.
     Replaced,
 }
 
@@ -33,6 +35,18 @@ pub enum EndReason {
 /// list. That is another than `directory` only if the member has found its data to differ from the quorum's.
 pub(in crate::node) fn is_replaceable(objection: Objection, listed: u64, directory: u64) -> bool {
     objection != Objection::OtherDirectory || ![0, directory].contains(&listed) || mutant!(ReplacedDataErased)
+}
+
+/// The member that an operator has added at the URLs of the removed member `own`, if the data directory `disk` has room
+/// for it. Errors: the reason in words.
+pub(in crate::node) async fn find_successor<R: Runtime>(
+    (net, disk): (&SecureNet<R>, &R::Disk),
+    own: &Member,
+    others: &[Member],
+) -> Result<Identity, String> {
+    old_files::check_room(disk, old_files::saved_bytes(disk).await?, true).await?;
+    let seeds: Vec<&String> = others.iter().flat_map(|member| &member.peer_urls).collect();
+    ask_members::<R>(net, &seeds, &[question::<R>(&own.peer_urls, false)], ROUNDS).await
 }
 
 impl<R: Runtime> Node<R> {
@@ -48,7 +62,12 @@ impl<R: Runtime> Node<R> {
     }
 
     async fn refusal(&self) -> (EndReason, String) {
-        let refused = select(self.inner.consensus.must_end(), self.inner.integrity.diverged()).await;
+        let refused = select(self.inner.consensus.must_end(), self.inner.integrity.diverged());
+        let Either::First(refused) = select(refused, Box::pin(self.ask_while_founding())).await else {
+            let text =
+                "--members-file has changed before the cluster began, so a new member replaces this one";
+            return (EndReason::Replaced, text.to_owned());
+        };
         let id = format!("{:x}", self.inner.member_id);
         let end = match refused {
             Either::First(end) => end,
@@ -120,13 +139,18 @@ impl<R: Runtime> Node<R> {
     }
 
     /// Gives the data directory to a new member. A removed member with data replaces none. It only takes over an entry
-    /// with its URLs that has not started yet, because the cluster may have replaced it before a crash.
+    /// with its URLs that has not started yet, because the cluster may have replaced it before a crash. But one
+    /// that `--members-file` lists is meant to run at those URLs, whoever has had them since.
     async fn become_new_member(&self, end: Objection) -> Result<(), String> {
         let members = self.last_members().await?;
         let (own, others): (Vec<&Member>, Vec<&Member>) =
             members.iter().partition(|member| member.id == self.inner.member_id);
         let own_urls = own.first().map_or(&[][..], |own| own.peer_urls.as_slice());
-        let urls: Vec<&String> = others.iter().flat_map(|member| &member.peer_urls).collect();
+        let in_file = self.listed_members().await.unwrap_or_default();
+        let mut urls: Vec<&String> = others.iter().flat_map(|member| &member.peer_urls).collect();
+        let (own_in_file, more): (Vec<_>, Vec<_>) =
+            in_file.iter().flat_map(|member| &member.peer_urls).partition(|url| own_urls.contains(url));
+        urls.extend(more.into_iter().filter(|url| !others.iter().any(|other| other.peer_urls.contains(url))));
         let is_blank = self.inner.consensus.is_blank();
         if !is_blank {
             let listed = own.first().map_or(0, |own| own.directory);
@@ -136,11 +160,14 @@ impl<R: Runtime> Node<R> {
                         .to_owned(),
                 );
             }
-            old_files::check_room(&self.inner.disk, self.view().size_bytes()).await?;
+            old_files::check_room(&self.inner.disk, self.view().size_bytes(), end == Objection::Removed)
+                .await?;
         }
         // A replacement that loses its data again begins with the id of the initial cluster. That member was removed long
         // ago.
-        let has_lost_data = end != Objection::Removed || is_blank && !mutant!(SecondLossNotReplaced);
+        let has_lost_data = end != Objection::Removed
+            || !own_in_file.is_empty()
+            || is_blank && !mutant!(SecondLossNotReplaced);
         sometimes!(
             "a replacement loses its data and returns under its first id",
             end == Objection::Removed && is_blank

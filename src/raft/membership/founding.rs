@@ -126,6 +126,11 @@ impl<R: Runtime> Consensus<R> {
         is_blank(&self.member.wal)
     }
 
+    /// Whether this member has no data, and waits for the beginning of its cluster.
+    pub(crate) fn is_founding(&self) -> bool {
+        self.member.is_founding()
+    }
+
     /// Whether this member has waited for other founders for a while, and still does.
     pub(crate) fn misses_founders(&self) -> bool {
         *self.member.founding.borrow() == Founding::Overdue

@@ -1,5 +1,5 @@
-//! Admits processes that join the cluster: new members that an operator has added, and members that have lost their
-//! data and ask to be replaced (`--replace-lost-member`).
+//! Admits processes that join the cluster: new members that an operator has added or listed, and members that have lost
+//! their data and ask to be replaced (`--replace-lost-member`).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,10 +15,12 @@ use crate::types::{Command, Envelope, Member, MemberChange, RequestId, member_ad
 
 /// How the reason begins for a process whose URLs no member has, in all releases.
 pub(crate) const NOT_LISTED: &str = "no member has the peer URLs";
+/// The reason that a member gives while it waits for the other founders.
+pub(crate) const FOUNDING: &str = "the member has no data, and waits for its cluster to begin";
 /// Time for the leader's answer to a question that is passed on. The process that asks waits a little longer.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(4);
-/// Time for which a lost member must have been silent before it is replaced, in election timeouts.
-const SILENT_ELECTIONS: u32 = 10;
+/// Time for which a member must have been silent before the leader replaces or removes it, in election timeouts.
+pub(super) const SILENT_ELECTIONS: u32 = 10;
 /// Minimum time between two replacements, in election timeouts.
 const PAUSE_ELECTIONS: u32 = 60;
 
@@ -59,8 +61,15 @@ impl<R: Runtime> RaftMember<R> {
     /// The cluster, for a process that joins it. Errors: the reason in words. It names no ids, because unknown clients
     /// may receive it.
     pub async fn admit_joining(&self, question: Question) -> Result<Cluster, String> {
+        if self.is_founding() {
+            return Err(FOUNDING.to_owned());
+        }
         let members: Vec<Member> = self.store.lock().state.members().iter().cloned().collect();
         let listed = member_at(&self.peers.net, &members, &question.peer_urls).await;
+        if listed.is_none() && self.expects(&question.peer_urls) {
+            self.add_listed(question.peer_urls).await?;
+            return Err("the member is being added; ask again".to_owned());
+        }
         let urls = question.peer_urls.join(",");
         let add = member_add_command("NAME", &question.peer_urls, false);
         let listed = listed.ok_or_else(|| format!("{NOT_LISTED} {urls}; add this one first with {add}"))?;
@@ -118,13 +127,17 @@ impl<R: Runtime> RaftMember<R> {
             "a member has lost its data and is replaced by a new one"
         );
         sometimes!("a member that lost its data is replaced at its own request");
-        let command = Command::Members(MemberChange::Replace { lost, member });
+        self.change_unasked(MemberChange::Replace { lost, member }).await?;
+        *lock(&self.replacements) = Replacements { last: Some(R::now()), ..Replacements::default() };
+        Ok(())
+    }
+
+    /// Makes a change that no client has asked for. Errors: the reason in words.
+    pub(super) async fn change_unasked(&self, change: MemberChange) -> Result<(), String> {
+        let command = Command::Members(change);
         let envelope = Envelope { request_id: RequestId::default(), caller: None, client: None, command };
         match self.change_members(&envelope::encode(&envelope), self.current_ticket()).await {
-            Ok(Ok(_)) => {
-                *lock(&self.replacements) = Replacements { last: Some(R::now()), ..Replacements::default() };
-                Ok(())
-            }
+            Ok(Ok(_)) => Ok(()),
             Ok(Err(error)) => Err(error.text().to_owned()),
             Err(_) => Err("the change has no quorum".to_owned()),
         }

@@ -8,9 +8,11 @@
 pub mod first_entry;
 pub mod founding;
 mod join;
+mod listed;
 
-pub(crate) use join::NOT_LISTED;
 pub(super) use join::Replacements;
+pub(crate) use join::{FOUNDING, NOT_LISTED};
+pub(super) use listed::Listed;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -19,6 +19,7 @@ pub(crate) mod lease_reading;
 pub mod log;
 pub(crate) mod log_end;
 pub(crate) mod manifest;
+pub(crate) mod members_file;
 pub mod membership;
 pub(crate) mod memory;
 pub mod meta;

@@ -128,6 +128,7 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
         Drill::Age => exercises! { "cluster:no-leak": age::days; },
         Drill::Growth => exercises! { "cluster:bounded-growth": growth::compare; },
         Drill::Startup => startup_exercises(),
+        Drill::Scaling => scaling_exercises(),
         Drill::Storage => storage_exercises(),
         Drill::Memory => exercises! {
             "cluster:memory-limit": memory::large_values, memory::old_views, memory::small_values;
@@ -182,7 +183,7 @@ fn startup_exercises() -> Vec<Exercise> {
         "cluster:mistake-refused": volumes::one_after_another, volumes::wiped_majority, volumes::earlier_cluster;
         "cluster:mistake-refused": volumes::old_copies, volumes::old_majority, volumes::grown_cluster;
         "cluster:mistake-refused": volumes::forgotten_force;
-        "cluster:runbook": joins::late_flag, embedded::late_flag;
+        "cluster:runbook": joins::late_flag, embedded::late_flag, joins::added_again;
         "cluster:health": starts::notifications;
         "cluster:insight": insight::incident;
         "cluster:graceful-stop": restarts::handover;
@@ -196,6 +197,15 @@ fn startup_exercises() -> Vec<Exercise> {
         "cluster:runbook": salvage::one_directory, salvage::two_directories;
         "cluster:alarms": learners::full_disks, memory::small_member, memory::large_snapshot;
         "cluster:log": logs::messages, logs::rotation, logs::stalled_output, logs::failing_output;
+    }
+}
+
+fn scaling_exercises() -> Vec<Exercise> {
+    use startup::scaling;
+    exercises! {
+        "cluster:members-file": scaling::random_changes, scaling::kept_volumes, scaling::wiped_founders;
+        "cluster:members-file": scaling::missing_founder, scaling::idle_files, scaling::restore_once;
+        "auth:permissions-enforced": scaling::first_login;
     }
 }
 

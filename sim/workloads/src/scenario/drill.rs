@@ -42,12 +42,19 @@ pub enum Drill {
     Age,
     /// The cost of operations at ten times the data or the clients.
     Growth,
+    /// Further processes that follow `--members-file`.
+    Scaling,
 }
 
 impl Drill {
     fn members(self) -> u32 {
         match self {
-            Drill::Api | Drill::Protocol | Drill::Limits | Drill::Startup | Drill::Growth => 1,
+            Drill::Api
+            | Drill::Protocol
+            | Drill::Limits
+            | Drill::Startup
+            | Drill::Growth
+            | Drill::Scaling => 1,
             _ => 3,
         }
     }
@@ -58,7 +65,7 @@ impl Drill {
             Drill::Limits => shape.bounds.is_some(),
             Drill::Alarms => QUOTAS.contains(&shape.quota_bytes),
             Drill::Memory | Drill::Age => shape.memory_bytes.is_some(),
-            Drill::Api | Drill::Storage | Drill::Conditions | Drill::Growth => true,
+            Drill::Api | Drill::Storage | Drill::Conditions | Drill::Growth | Drill::Scaling => true,
             Drill::Protocol | Drill::Outages | Drill::Repairs | Drill::Replicas | Drill::Startup => true,
         };
         has_settings && shape.members == self.members()
@@ -124,8 +131,13 @@ impl Drill {
                 optional.push(("max-concurrent-streams", random.between(16, 40).to_string()));
             }
             Drill::Outages => optional.push(("enable-distributed-tracing", "true".to_owned())),
-            Drill::Api | Drill::Alarms | Drill::Repairs | Drill::Startup | Drill::Storage | Drill::Growth => {
-            }
+            Drill::Api
+            | Drill::Alarms
+            | Drill::Repairs
+            | Drill::Startup
+            | Drill::Storage
+            | Drill::Growth
+            | Drill::Scaling => {}
             Drill::Conditions => shape.segment_bytes = 1 << 20,
             Drill::Age => {
                 (shape.memory_bytes, shape.segment_bytes) = (Some(256 << 20), 64 << 10);

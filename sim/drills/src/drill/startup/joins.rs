@@ -34,6 +34,40 @@ pub async fn expect_joined(it: &Examiner, founder: &Program, id: u64) -> Checked
     it.expect("the name of the new member", name, Some("b"))
 }
 
+/// A launcher removes and adds a member before each start. It joins on its old directory, which keeps the old data.
+pub async fn added_again(it: &mut Examiner) -> Checked {
+    let [a, _b, mut c] = found(it, ["a", "b", "c"]).await?;
+    it.wait("a put", c.keys(it).await?.put("key", "value")).await?;
+    c.set("initial-cluster-state", "existing");
+    for earlier in 1..=2 {
+        let (old, _) = c.ids(it).await?;
+        c.stop(it).await?;
+        a.remove(it, old).await?;
+        pause(1000).await;
+        c.expect_refusal(it, "add this one first").await?;
+        let new = a.add(it, &c, false).await?;
+        if it.random.coin() {
+            c.start();
+            pause(it.random.below(30)).await;
+            it.run.world.power_cut(c.host.node);
+        }
+        c.start().expect_ready(it).await?;
+        it.expect("the ID of a member that was added again", c.ids(it).await?.0, new)?;
+        it.expect(
+            "its number of keys",
+            it.wait("a range", c.keys(it).await?.range("key", "")).await?.len(),
+            1,
+        )?;
+        let is_kept = |path: &&String| path.contains("replaced-by-") && path.ends_with("/identity");
+        it.expect(
+            "the number of old members in its directory",
+            c.files().iter().filter(is_kept).count(),
+            earlier,
+        )?;
+    }
+    Ok(())
+}
+
 /// Copied, lost and removed directories, and a member that was not added.
 pub async fn mistakes(it: &mut Examiner) -> Checked {
     let [a, b, mut c] = found(it, ["a", "b", "c"]).await?;
