@@ -1,20 +1,17 @@
-"""The image under podman: with deploy/compose.yaml, and with the pods of deploy/statefulset.yaml."""
+"""The images under podman, and deploy/compose.yaml."""
 
 import json
 import os
 import re
-import shutil
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
 
 from lib.commands import eventually, passed, run
 from lib.gateway import Gateway
 from lib.programs import ETCD_RELEASES
 
-NETWORK = "etched-install"
 ENGINE = """[containers]
 default_ulimits = ["nofile=4096:4096", "nproc=4096:4096"]
 [engine]
@@ -102,45 +99,3 @@ def check_compose(work: Path, image: str) -> None:
     finally:
         service.terminate()
     passed("Compose starts three healthy members that are not root, and whose data outlives their containers")
-
-
-def start_pod(pod: dict[str, Any], image: str, volume: Path) -> None:
-    """Runs the container of a StatefulSet's pod as Kubernetes would. The pod has the name of its volume."""
-    container, user, name = pod["containers"][0], pod["securityContext"], volume.name
-    (volume / "lost+found").mkdir(parents=True, exist_ok=True)
-    os.chown(volume, 0, user["fsGroup"])
-    volume.chmod(0o2775)
-    fields = {"metadata.name": name, "metadata.namespace": "default"}
-    values = {it["name"]: fields[it["valueFrom"]["fieldRef"]["fieldPath"]] for it in container["env"]}
-    command = [re.sub(r"\$\((\w+)\)", lambda found: values[found[1]], word) for word in container["command"]]
-    options = [f"--name={name}", f"--network={NETWORK}", f"--network-alias={name}.etched"]
-    options += [f"--user={user['runAsUser']}:{user['runAsGroup']}", "--cap-drop=all", "--read-only", "--read-only-tmpfs=false"]
-    options.append(f"--volume={volume}:{container['volumeMounts'][0]['mountPath']}")
-    run("podman", "run", "--detach", *options, image, *command)
-
-
-def check_pods(work: Path, image: str, stateful_set: dict[str, Any]) -> None:
-    pod = stateful_set["spec"]["template"]["spec"]
-    names = [f"etched-{number}" for number in range(stateful_set["spec"]["replicas"])]
-
-    def wait_until_ready(name: str) -> None:
-        container = pod["containers"][0]
-        ports = {port["name"]: port["containerPort"] for port in container["ports"]}
-        address = run("podman", "inspect", "--format={{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", name).strip()
-        for probe in (container[kind + "Probe"]["httpGet"] for kind in ["startup", "liveness", "readiness"]):
-            url = f"http://{address}:{ports[probe['port']]}{probe['path']}"
-            eventually(url, lambda: run("curl", "--noproxy", "*", "--fail", "--silent", "--max-time", "5", url))
-        assert etcdctl(name, "get", "key", "--print-value-only") == "value"
-
-    run("podman", "network", "create", NETWORK)
-    for name in names:
-        start_pod(pod, image, work / name)
-    eventually("a put", lambda: etcdctl(names[0], "put", "key", "value"))
-    for name in names:
-        run("podman", "rm", "--force", name)
-        if name == names[-1]:
-            shutil.rmtree(work / name)
-        start_pod(pod, image, work / name)
-        wait_until_ready(name)
-    assert len(json.loads(etcdctl(names[0], "member", "list", "--write-out=json"))["members"]) == len(names)
-    passed("the StatefulSet's pods form a cluster, and survive new addresses and a lost volume")

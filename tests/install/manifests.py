@@ -1,15 +1,12 @@
 """The Kubernetes manifests, validated by a kube-apiserver that stores its data in Etched."""
 
-import json
 from pathlib import Path
-from typing import Any
 
 from lib.commands import ROOT, eventually, passed, run
 from lib.members import Member, Site, free_port
 
 
-def validate(binary: Path, site: Site) -> dict[str, Any]:
-    """Returns the StatefulSet with the API server's defaults."""
+def validate(binary: Path, site: Site) -> None:
     member, port, work = Member(site, [binary]).start(), free_port(), site.folder
     run("openssl", "genrsa", "-out", "key.pem", cwd=work)
     (work / "tokens.csv").write_text("token,admin,1,system:masters\n")
@@ -32,4 +29,3 @@ def validate(binary: Path, site: Site) -> dict[str, Any]:
     kubectl("label", "namespace", "default", "pod-security.kubernetes.io/warn=restricted")
     apply("statefulset.yaml", "--warnings-as-errors")
     passed("kube-apiserver accepts the manifests, and the StatefulSet meets the restricted pod security standard")
-    return json.loads(kubectl("get", "statefulset", "etched", "--output=json"))

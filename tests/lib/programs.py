@@ -12,6 +12,8 @@ ETCD_RELEASES = ["v3.5.37", "v3.6.18", "v3.7.5"]
 ETCD_RELEASE = ETCD_RELEASES[-1]
 KUBERNETES = "k8s.io/apiserver@v0.37.2"
 KUBERNETES_RELEASE = "1.34.3"
+CERT_MANAGER = "github.com/cert-manager/cert-manager@v1.22.0"
+PROMETHEUS_OPERATOR = "github.com/prometheus-operator/prometheus-operator@v0.96.0"
 VITESS = "vitess.io/vitess@v0.24.4"
 LAUNCHER = Path(__file__).with_name("launch.go")
 
@@ -80,6 +82,10 @@ def conda(program: str, *packages: str) -> Path:
     if not (prefix / "bin" / program).exists():
         show(find("micromamba"), "create", "--quiet", "-y", "-p", prefix, "-c", "conda-forge", *packages)
     return prefix / "bin" / program
+
+
+def helm() -> Path:
+    return Path(shutil.which("helm") or conda("helm", "kubernetes-helm"))
 
 
 def pip(package: str, version: str = "") -> Path:

@@ -45,6 +45,7 @@ ETCD: Needs = GO | {"etcd": lambda: needs.etcd([ETCD_RELEASE], "etcdctl", "etcdu
 EVERY_ETCD: Needs = ETCD | {"older releases of etcd": lambda: needs.etcd(ETCD_RELEASES, "etcdutl")}
 KUBERNETES: Needs = {"Kubernetes' server binaries": needs.kubernetes}
 KUBELETS: Needs = EVERY_ETCD | {"root on x86-64 Debian with cgroup v1, and a kubelet": needs.kubelets}
+CHART: Needs = KUBELETS | {"Helm": programs.helm} | module(programs.CERT_MANAGER) | module(programs.PROMETHEUS_OPERATOR)
 KUBEADM_PAGE = ("docs/operate/kubeadm.md",)
 PROTOC = apt("protoc", "protobuf-compiler", "libprotobuf-dev")
 ARM64 = cross("aarch64-unknown-linux-musl") | apt("qemu-aarch64-static", "qemu-user-static")
@@ -82,6 +83,7 @@ SUITES = [
         for it in reversed(RELEASES)
     ),
     Suite("kubeadm-3.5", 45, ["tests/kubelet/kubeadm {etched} move return --etcd=3.5 --megabytes=20"], KUBELETS, KUBEADM_PAGE),
+    Suite("chart", 60, ["tests/kubelet/chart {etched}"], CHART, ("docs/operate/kubernetes.md",)),
     Suite("seeds-all", 120, ["{sim} run --all --seeds 0..19"]),
     Suite("seeds-fresh", 120, ["{sim} run --all --seeds {seeds}"]),
     Suite("weeks", 90, ["{sim} run weeks --seeds 0..1"]),
