@@ -112,18 +112,7 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
             "kv:backup": repairs::backup, backup_policy::odd_leader, backup_policy::rotation, backup_policy::clean_stop;
             "cluster:availability": repairs::full_disk;
         },
-        Drill::Replicas => exercises! {
-            "cluster:reconfiguration": membership::health, membership::learner, membership::unstarted_voters;
-            "raft:peer-protocol": peer_protocol::hellos, peer_protocol::frames, peer_protocol::requests;
-            "raft:peer-protocol": peer_protocol::new_learner, peer_protocol::tickets, peer_snapshots::defects;
-            "kv:retention": compaction::periodic, compaction::by_revision, compaction::physical;
-            "raft:crash-recovery": bad_disks::restart_when_full, bad_disks::damaged_files;
-            "raft:crash-recovery": bad_disks::full_data_disk;
-            "cluster:alarms": bad_disks::full_log_disk;
-            "cluster:damage-found": bad_disks::unreadable_checkpoint;
-            "cluster:deadline": outages::leases;
-            "auth:permissions-enforced": lagging_reads::permissions;
-        },
+        Drill::Replicas => replica_exercises(),
         Drill::Conditions => condition_exercises(),
         Drill::Age => exercises! { "cluster:no-leak": age::days; },
         Drill::Growth => exercises! { "cluster:bounded-growth": growth::compare; },
@@ -133,6 +122,21 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
         Drill::Memory => exercises! {
             "cluster:memory-limit": memory::large_values, memory::old_views, memory::small_values;
         },
+    }
+}
+
+fn replica_exercises() -> Vec<Exercise> {
+    exercises! {
+        "cluster:reconfiguration": membership::health, membership::learner, membership::unstarted_voters;
+        "raft:peer-protocol": peer_protocol::hellos, peer_protocol::frames, peer_protocol::requests;
+        "raft:peer-protocol": peer_protocol::new_learner, peer_protocol::tickets, peer_snapshots::defects;
+        "kv:retention": compaction::periodic, compaction::by_revision, compaction::physical;
+        "raft:crash-recovery": bad_disks::restart_when_full, bad_disks::damaged_files;
+        "raft:crash-recovery": bad_disks::full_data_disk;
+        "cluster:alarms": bad_disks::full_log_disk;
+        "cluster:damage-found": bad_disks::unreadable_checkpoint;
+        "cluster:deadline": outages::leases;
+        "auth:permissions-enforced": lagging_reads::permissions;
     }
 }
 

@@ -131,13 +131,8 @@ impl Drill {
                 optional.push(("max-concurrent-streams", random.between(16, 40).to_string()));
             }
             Drill::Outages => optional.push(("enable-distributed-tracing", "true".to_owned())),
-            Drill::Api
-            | Drill::Alarms
-            | Drill::Repairs
-            | Drill::Startup
-            | Drill::Storage
-            | Drill::Growth
-            | Drill::Scaling => {}
+            Drill::Api | Drill::Alarms | Drill::Repairs | Drill::Storage | Drill::Growth => {}
+            Drill::Startup | Drill::Scaling => {}
             Drill::Conditions => shape.segment_bytes = 1 << 20,
             Drill::Age => {
                 (shape.memory_bytes, shape.segment_bytes) = (Some(256 << 20), 64 << 10);
