@@ -190,6 +190,8 @@ class Lab:
     def boot(self, number: int, *images: Image) -> Node:
         """A node with these images. Its kubelet starts when kubeadm has configured it."""
         self.nodes.append(node := Node(self, number))
+        # On a busy machine, each node weighs as much as the two cores that kubeadm asks for. A starved one misses its deadlines.
+        (self.cgroups[HIERARCHIES.index("cpu")] / "cpu.shares").write_text(str(2048 * len({it.number for it in self.nodes})))
         node.connect(self.bridge.pid)
         node.load(*images)
         return node
