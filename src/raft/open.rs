@@ -183,6 +183,7 @@ impl<R: Runtime> Consensus<R> {
             promotions: Default::default(),
             change_rules: config.change_rules.into(),
             replacements: Mutex::default(),
+            listed: Mutex::default(),
             node_handler: OnceLock::new(),
             peer_limits: Default::default(),
             stopped: watch::channel(false).0,

@@ -7,9 +7,13 @@ from pathlib import Path
 
 from .commands import BUILD, run, show
 
-ETCD_RELEASES = ["v3.5.37", "v3.6.18", "v3.7.1"]
+# deploy/images.py has the same list.
+ETCD_RELEASES = ["v3.5.37", "v3.6.18", "v3.7.5"]
 ETCD_RELEASE = ETCD_RELEASES[-1]
 KUBERNETES = "k8s.io/apiserver@v0.37.2"
+KUBERNETES_RELEASE = "1.34.3"
+CERT_MANAGER = "github.com/cert-manager/cert-manager@v1.22.0"
+PROMETHEUS_OPERATOR = "github.com/prometheus-operator/prometheus-operator@v0.96.0"
 VITESS = "vitess.io/vitess@v0.24.4"
 LAUNCHER = Path(__file__).with_name("launch.go")
 
@@ -80,6 +84,10 @@ def conda(program: str, *packages: str) -> Path:
     return prefix / "bin" / program
 
 
+def helm() -> Path:
+    return Path(shutil.which("helm") or conda("helm", "kubernetes-helm"))
+
+
 def pip(package: str, version: str = "") -> Path:
     """Returns the folder for PYTHONPATH."""
     folder = BUILD / "pip" / sys.implementation.cache_tag / package
@@ -88,26 +96,41 @@ def pip(package: str, version: str = "") -> Path:
     return folder
 
 
-def debian(program: str, *packages: str) -> Path:
-    """The packages are unpacked, because installing them starts a service."""
-    folder = BUILD / f"{program}-debian"
-    if not (folder / "usr/bin" / program).exists():
-        folder.mkdir(parents=True, exist_ok=True)
-        show(find("apt-get"), "download", "-qq", *packages, cwd=folder)
-        for package in folder.glob("*.deb"):
-            run("dpkg-deb", "--extract", package, folder)
-    return folder / "usr/bin" / program
+def debian(name: str, *packages: str) -> Path:
+    """The root of Debian packages. They are unpacked, because installing them starts services."""
+    folder = BUILD / name
+    if not (folder / "usr").exists():
+        unfinished = folder.with_name(f"{name}.unfinished")
+        unfinished.mkdir(parents=True, exist_ok=True)
+        show(find("apt-get"), "download", "-qq", *packages, cwd=unfinished)
+        for package in unfinished.glob("*.deb"):
+            run("dpkg-deb", "--extract", package, unfinished)
+        shutil.rmtree(folder, ignore_errors=True)
+        unfinished.rename(folder)
+    return folder
 
 
 def debian_etcd() -> Path:
     """etcd 3.4 from Debian 12."""
-    return debian("etcd", "etcd-server", "etcd-client")
+    return debian("etcd-debian", "etcd-server", "etcd-client") / "usr/bin/etcd"
 
 
 def prometheus() -> Path:
     """promtool is beside it."""
-    return debian("prometheus", "prometheus")
+    return debian("prometheus", "prometheus") / "usr/bin/prometheus"
 
 
 def jsonnet() -> Path:
-    return debian("jsonnet", "jsonnet")
+    return debian("jsonnet", "jsonnet") / "usr/bin/jsonnet"
+
+
+def kubernetes_release() -> Path:
+    """The folder with kubeadm, kubectl, the kubelet and the servers."""
+    return conda("kubelet", *(f"kubernetes-{part}={KUBERNETES_RELEASE}" for part in ["server", "node", "client"])).parent
+
+
+def container_runtime() -> Path:
+    """The root of containerd, and of the programs with which it and kube-proxy set up networks."""
+    tools = ["containerd", "runc", "containernetworking-plugins", "iptables", "nftables", "conntrack"]
+    libraries = ["ip4tc2", "ip6tc2", "xtables12", "nftables1", "nftnl11", "netfilter-conntrack3", "nfnetlink0", "jansson4", "edit2"]
+    return debian("containerd", *tools, *(f"lib{name}" for name in libraries))

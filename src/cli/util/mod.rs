@@ -9,6 +9,7 @@ mod du;
 mod etcd_sources;
 mod etcdutl;
 mod export;
+mod first_member;
 mod flags;
 mod host;
 mod log;

@@ -112,26 +112,31 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
             "kv:backup": repairs::backup, backup_policy::odd_leader, backup_policy::rotation, backup_policy::clean_stop;
             "cluster:availability": repairs::full_disk;
         },
-        Drill::Replicas => exercises! {
-            "cluster:reconfiguration": membership::health, membership::learner, membership::unstarted_voters;
-            "raft:peer-protocol": peer_protocol::hellos, peer_protocol::frames, peer_protocol::requests;
-            "raft:peer-protocol": peer_protocol::new_learner, peer_protocol::tickets, peer_snapshots::defects;
-            "kv:retention": compaction::periodic, compaction::by_revision, compaction::physical;
-            "raft:crash-recovery": bad_disks::restart_when_full, bad_disks::damaged_files;
-            "raft:crash-recovery": bad_disks::full_data_disk;
-            "cluster:alarms": bad_disks::full_log_disk;
-            "cluster:damage-found": bad_disks::unreadable_checkpoint;
-            "cluster:deadline": outages::leases;
-            "auth:permissions-enforced": lagging_reads::permissions;
-        },
+        Drill::Replicas => replica_exercises(),
         Drill::Conditions => condition_exercises(),
         Drill::Age => exercises! { "cluster:no-leak": age::days; },
         Drill::Growth => exercises! { "cluster:bounded-growth": growth::compare; },
         Drill::Startup => startup_exercises(),
+        Drill::Scaling => scaling_exercises(),
         Drill::Storage => storage_exercises(),
         Drill::Memory => exercises! {
             "cluster:memory-limit": memory::large_values, memory::old_views, memory::small_values;
         },
+    }
+}
+
+fn replica_exercises() -> Vec<Exercise> {
+    exercises! {
+        "cluster:reconfiguration": membership::health, membership::learner, membership::unstarted_voters;
+        "raft:peer-protocol": peer_protocol::hellos, peer_protocol::frames, peer_protocol::requests;
+        "raft:peer-protocol": peer_protocol::new_learner, peer_protocol::tickets, peer_snapshots::defects;
+        "kv:retention": compaction::periodic, compaction::by_revision, compaction::physical;
+        "raft:crash-recovery": bad_disks::restart_when_full, bad_disks::damaged_files;
+        "raft:crash-recovery": bad_disks::full_data_disk;
+        "cluster:alarms": bad_disks::full_log_disk;
+        "cluster:damage-found": bad_disks::unreadable_checkpoint;
+        "cluster:deadline": outages::leases;
+        "auth:permissions-enforced": lagging_reads::permissions;
     }
 }
 
@@ -182,7 +187,7 @@ fn startup_exercises() -> Vec<Exercise> {
         "cluster:mistake-refused": volumes::one_after_another, volumes::wiped_majority, volumes::earlier_cluster;
         "cluster:mistake-refused": volumes::old_copies, volumes::old_majority, volumes::grown_cluster;
         "cluster:mistake-refused": volumes::forgotten_force;
-        "cluster:runbook": joins::late_flag, embedded::late_flag;
+        "cluster:runbook": joins::late_flag, embedded::late_flag, joins::added_again;
         "cluster:health": starts::notifications;
         "cluster:insight": insight::incident;
         "cluster:graceful-stop": restarts::handover;
@@ -196,6 +201,15 @@ fn startup_exercises() -> Vec<Exercise> {
         "cluster:runbook": salvage::one_directory, salvage::two_directories;
         "cluster:alarms": learners::full_disks, memory::small_member, memory::large_snapshot;
         "cluster:log": logs::messages, logs::rotation, logs::stalled_output, logs::failing_output;
+    }
+}
+
+fn scaling_exercises() -> Vec<Exercise> {
+    use startup::scaling;
+    exercises! {
+        "cluster:members-file": scaling::random_changes, scaling::kept_volumes, scaling::wiped_founders;
+        "cluster:members-file": scaling::missing_founder, scaling::idle_files, scaling::restore_once;
+        "auth:permissions-enforced": scaling::first_login;
     }
 }
 
