@@ -46,6 +46,7 @@ pub mod node {
 pub mod store {
     pub mod applied_index;
     pub mod codec;
+    pub mod placeholders;
     pub mod wal;
 }
 
