@@ -30,7 +30,8 @@ impl<R: Runtime> Node<R> {
         // The last member may still be ending.
         identity::lock::<R>(&disk.subdirectory("")).await?;
         let (standing, donors) = (Some(Verdict::Unknown), Some(Vec::new()));
-        let silence = Answers { runs_elsewhere: Some(false), standing, strangers: Some(0), donors };
+        let silence =
+            Answers { runs_elsewhere: Some(false), standing, strangers: Some(0), donors, successor: None };
         let net = super::peer_net::<R>(&config, net)?;
         let mut startup = Startup::new(Flags { config: &config, intended: &[] }, &net, silence);
         let decision = startup.decide(&disk, None).await?;
