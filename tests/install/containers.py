@@ -56,6 +56,7 @@ def check_image(image: str) -> None:
     assert b"BEGIN CERTIFICATE" in bundle
     etcdctl("alone", "snapshot", "save", "/tmp/snapshot.db")
     assert json.loads(run("podman", "exec", "alone", "etcdutl", "snapshot", "status", "/tmp/snapshot.db", "--write-out=json"))["revision"] == 1
+    run("podman", "exec", "alone", "etcdutl", "snapshot", "restore", "/tmp/snapshot.db", "--data-dir=/tmp/restored")
     run("podman", "stop", "alone")
     assert run("podman", "wait", "alone").strip() == "0"
     passed("the image runs as etcd's does, serves a probe that execs etcdctl, answers to etcdutl, and has a CA bundle")

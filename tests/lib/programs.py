@@ -115,6 +115,15 @@ def debian_etcd() -> Path:
     return debian("etcd-debian", "etcd-server", "etcd-client") / "usr/bin/etcd"
 
 
+def prometheus() -> Path:
+    """promtool is beside it."""
+    return debian("prometheus", "prometheus") / "usr/bin/prometheus"
+
+
+def jsonnet() -> Path:
+    return debian("jsonnet", "jsonnet") / "usr/bin/jsonnet"
+
+
 def kubernetes_release() -> Path:
     """The folder with kubeadm, kubectl, the kubelet and the servers."""
     return conda("kubelet", *(f"kubernetes-{part}={KUBERNETES_RELEASE}" for part in ["server", "node", "client"])).parent

@@ -9,12 +9,16 @@ NOT_RUN = {
         "etcd grpc-proxy start": "needs etcd",
     },
     "monitor": {
+        "jsonnet --exec": "needs Jsonnet and etcd's source; tests/monitoring/run evaluates the same expression",
         "go tool pprof": "needs Go and a browser",
     },
     "move-from-etcd": {
         "etched util preflight": "needs a running etcd",
         "install /usr/local/bin/etcd.orig": "needs etcd",
         "mv /var/lib/etched /var/lib/etched.old\netcdutl": "needs etcdutl",
+    },
+    "upgrade": {
+        "dpkg --install": "needs root and a package",
     },
 }
 

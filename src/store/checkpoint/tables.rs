@@ -19,10 +19,11 @@ use super::reserve::Reserve;
 use super::v2::SavedV2;
 use super::writer::{LARGE_STEP_BYTES, SMALL_STEP_BYTES, TableWriter};
 use super::{Changes, DIRECTORY, MANIFEST};
-use crate::runtime::{BlockFile, Disk, Observation, OpenMode, Runtime, is_unopened};
+use crate::runtime::{BlockFile, Departure, Disk, Observation, OpenMode, Runtime, is_unopened};
 use crate::state::View;
 use crate::store::codec::manifest::{self, Manifest};
 use crate::store::codec::meta::Meta;
+use crate::store::placeholders::Placeholders;
 use crate::types::{KeyValue, LeaseId, LogPosition, Place, Revision};
 
 /// A table with this many blocks takes no further saves, which bounds the manifest.
@@ -117,6 +118,10 @@ impl<R: Runtime> Tables<R> {
 
     pub fn activity(&self) -> Arc<Activity> {
         self.folder.activity.clone()
+    }
+
+    pub fn placeholders(&self) -> Arc<Placeholders<R::Disk>> {
+        self.folder.placeholders.clone()
     }
 
     pub fn cache(&self) -> Arc<Cache> {
@@ -341,22 +346,28 @@ impl<R: Runtime> Tables<R> {
                 return Err(CheckpointError::io(MANIFEST, io::ErrorKind::StorageFull.into()));
             }
             let bytes = manifest::encode(&manifest_of(&prepared, target));
-            write_temporary(&folder.disk, MANIFEST, &bytes).map(|()| (prepared, crc32c::crc32c(&bytes)))
+            let began = R::now();
+            write_temporary(&folder.disk, MANIFEST, &bytes)?;
+            Ok((prepared, crc32c::crc32c(&bytes), R::now() - began))
         });
-        let (prepared, checksum) = match written.await.map_err(|_| CheckpointError::Stopped)? {
+        let (prepared, checksum, write_time) = match written.await.map_err(|_| CheckpointError::Stopped)? {
             Ok(written) => written,
             Err(error) if error.is_refusal() => return Err(self.give_space_back(error).await),
             Err(error) => return Err(error),
         };
-        if let Err(error) = self.switch_manifest(&prepared).await {
-            drop(prepared);
-            return Err(if error.is_refusal() { self.give_space_back(error).await } else { error });
-        }
+        let switch_time = match self.switch_manifest(&prepared).await {
+            Ok(time) => time,
+            Err(error) => {
+                drop(prepared);
+                return Err(if error.is_refusal() { self.give_space_back(error).await } else { error });
+            }
+        };
         let Prepared { layout, leases, v2, placed, appended } = prepared;
         self.count_rewrite();
         (self.layout, self.leases, self.v2, self.manifest_checksum) = (layout, leases, v2, Some(checksum));
         (self.appendable, self.is_failed) = (appended.or(self.appendable), false);
-        self.folder.activity.commit_seconds.observe_time(R::now() - began);
+        self.folder.activity.commit_seconds.observe_time(write_time + switch_time);
+        self.folder.activity.save_seconds.observe_time(R::now() - began);
         self.report();
         Ok(placed)
     }
@@ -375,7 +386,8 @@ impl<R: Runtime> Tables<R> {
         error
     }
 
-    async fn switch_manifest(&self, prepared: &Prepared) -> Result<(), CheckpointError> {
+    /// Returns the time of the rename and its sync.
+    async fn switch_manifest(&self, prepared: &Prepared) -> Result<Duration, CheckpointError> {
         let (disk, listed) = (&self.folder.disk, numbers(&self.layout, &self.leases, &self.v2));
         let sync = async || loop {
             match disk.sync_dir("").await {
@@ -396,10 +408,11 @@ impl<R: Runtime> Tables<R> {
             sync().await?;
         }
         sometimes!("a checkpoint lacks only the rename of its manifest");
-        disk.rename(&temporary(MANIFEST), MANIFEST)
-            .await
-            .map_err(|error| CheckpointError::io(MANIFEST, error))?;
-        sync().await
+        let began = R::now();
+        let renamed =
+            self.folder.placeholders.vacate(&temporary(MANIFEST), Departure::Rename(MANIFEST)).await;
+        renamed.map_err(|error| CheckpointError::io(MANIFEST, error))?;
+        sync().await.map(|()| R::now() - began)
     }
 
     fn count_rewrite(&mut self) {
