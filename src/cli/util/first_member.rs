@@ -18,8 +18,8 @@ use crate::node::{InitialMember, is_empty_member};
 use crate::runtime::Runtime;
 use crate::transport::tls::{SecureNet, TlsSettings};
 
-/// Rounds in which the other members are asked, and the pause between two.
-const ROUNDS: u32 = 60;
+/// Time for which the other members are asked, and the pause between two rounds.
+const PATIENCE: Duration = Duration::from_mins(1);
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Describes the member to restore in `given`, or returns why there is nothing to restore. Errors: one line.
@@ -60,7 +60,8 @@ async fn member_with_data<H: UtilHost>(
     let tls = TlsSettings { protocols: TlsSettings::default().protocols, ..tls_settings(given)? };
     let net = SecureNet::<H::Runtime>::new(host.net(), tls).map_err(|error| error.to_string())?;
     let (_progress, mut doubt) = (host.progress("waiting for the other members", None), String::new());
-    for _ in 0..ROUNDS {
+    let deadline = H::Runtime::now() + PATIENCE;
+    while H::Runtime::now() < deadline {
         let answers = join_all(members.iter().map(|member| is_empty_member(&net, member))).await;
         if let Some((member, _)) = members.iter().zip(&answers).find(|(_, is_empty)| **is_empty == Ok(false))
         {
