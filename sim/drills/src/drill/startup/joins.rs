@@ -58,12 +58,7 @@ pub async fn added_again(it: &mut Examiner) -> Checked {
             it.wait("a range", c.keys(it).await?.range("key", "")).await?.len(),
             1,
         )?;
-        let is_kept = |path: &&String| path.contains("replaced-by-") && path.ends_with("/identity");
-        it.expect(
-            "the number of old members in its directory",
-            c.files().iter().filter(is_kept).count(),
-            earlier,
-        )?;
+        it.expect("the number of old logs in its directory", c.kept_logs(), earlier)?;
     }
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! A machine on which the examiner runs the `etched` program.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use etched::api::client::{GrpcChannel, KeysClient};
@@ -151,6 +152,14 @@ impl Program {
     /// The paths of all files on the machine.
     pub fn files(&self) -> Vec<String> {
         self.host.world.disk(self.host.node).files()
+    }
+
+    /// The number of replaced members whose logs are kept on the machine.
+    pub fn kept_logs(&self) -> usize {
+        let files = self.files();
+        let folders =
+            files.iter().filter_map(|path| Some(path.split_once("replaced-by-")?.1.split_once("/wal/")?.0));
+        folders.collect::<BTreeSet<_>>().len()
     }
 
     pub fn end(&self) -> Option<Result<(), String>> {

@@ -74,9 +74,7 @@ pub async fn kept_volumes(it: &mut Examiner) -> Checked {
             first_volume = pods.all[3].disk().synced_files();
         }
     }
-    let files = pods.all[4].program.files();
-    let kept = files.iter().filter(|path| path.contains("replaced-by-") && path.ends_with("/identity"));
-    it.expect_in("the number of old members on a volume", kept.count(), 2..)?;
+    it.expect_in("the number of old logs on a volume", pods.all[4].program.kept_logs(), 2..)?;
     pods.all[3].swap(&first_volume);
     pods.settle(it).await?;
     it.expect("whether the founders have stayed", pods.members(it).await?.is_superset(&founders), true)
