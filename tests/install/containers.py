@@ -57,8 +57,10 @@ def check_image(image: str) -> None:
     eventually("a healthy member", lambda: "true" in etcdctl("alone", "endpoint", "health", "--write-out=json"))
     bundle = subprocess.check_output(["podman", "cp", "alone:/etc/ssl/certs/ca-certificates.crt", "-"])
     assert b"BEGIN CERTIFICATE" in bundle
+    revision = json.loads(etcdctl("alone", "put", "key", "value", "--write-out=json"))["header"]["revision"]
     etcdctl("alone", "snapshot", "save", "/tmp/snapshot.db")
-    assert json.loads(run("podman", "exec", "alone", "etcdutl", "snapshot", "status", "/tmp/snapshot.db", "--write-out=json"))["revision"] == 1
+    status = run("podman", "exec", "alone", "etcdutl", "snapshot", "status", "/tmp/snapshot.db", "--write-out=json")
+    assert json.loads(status)["revision"] == revision, status
     run("podman", "stop", "alone")
     assert run("podman", "wait", "alone").strip() == "0"
     passed("the image runs as etcd's does, serves a probe that execs etcdctl, answers to etcdutl, and has a CA bundle")
