@@ -11,7 +11,7 @@ from pathlib import Path
 from lib.commands import eventually, run
 from lib.members import Member, Site, form_cluster, free_port
 
-from prometheus import Prometheus
+from prometheus import MINUTE, Prometheus
 
 
 class Cluster(Site):
@@ -45,6 +45,7 @@ class Cluster(Site):
             peer_url = f"{peer_scheme}://127.0.0.1:{free_port()}"
             own = ["--metrics=extensive", "--election-timeout=2000", *flags]
             self.members.append(Member(self, [*under, self.etched], name, own, peer_url=peer_url))
+            self.members[-1].metrics_url = f"http://127.0.0.1:{free_port()}"
         return form_cluster(self.members)
 
     def start(self, size: int, *flags: str, **options: str | Sequence[str]) -> list[Member]:
@@ -58,7 +59,7 @@ class Cluster(Site):
     def monitor(self) -> None:
         """Returns once Prometheus has a few samples of every member."""
         self.prometheus.scrape(self.job, [it.metrics_url.removeprefix("http://") for it in self.members])
-        scraped = f'count(sum_over_time(up{{job="{self.job}"}}[10s]) >= 3)'
+        scraped = f'count(sum_over_time(up{{job="{self.job}"}}[{5 * MINUTE}s]) >= 3)'
         eventually("the first scrapes", lambda: self.prometheus.value(scraped) == len(self.members), pause=1)
 
     def alerts(self, states: str = "firing") -> set[str]:

@@ -10,7 +10,7 @@ from lib.commands import passed
 
 from cluster import Cluster
 from healthy import PUTS_PER_SECOND, WATCHERS
-from prometheus import SHIPPED, Prometheus
+from prometheus import MINUTE, SHIPPED, Prometheus
 
 DASHBOARD = json.loads((SHIPPED / "dashboard.json").read_text())
 PANELS = [panel for panel in DASHBOARD["panels"] if panel["type"] != "row"]
@@ -34,7 +34,7 @@ KNOWN = {
     ("quota-is-exhausted", "Failed requests", ""): (9, 15),
     ("disk-is-very-slow", "Log fsync, p99", ""): (1.1, 2.1),
     ("peers-are-distant", "Peer round trips, p99", ""): (0.3, 2),
-    ("backup-destination-fails", "Backup age", "lag"): (120, 240),
+    ("backup-destination-fails", "Backup age", "lag"): (60 * MINUTE, 120 * MINUTE),
     ("connections-fill-the-memory", "Memory budgets", "connection"): (0.7, 0.8),
     ("connections-take-the-descriptors", "File descriptors", ""): (0.7, 0.8),
 }
@@ -42,7 +42,7 @@ KNOWN = {
 
 def lines(prometheus: Prometheus, job: str, panel: dict[str, Any]) -> list[list[tuple[str, list[tuple[float, float]]]]]:
     """For each query of the panel: the legend and the points of each series."""
-    variables = {"$job": job, "$instance": ".*", "$__rate_interval": "10s"}
+    variables = {"$job": job, "$instance": ".*", "$__rate_interval": f"{5 * MINUTE}s"}
 
     def series(target: dict[str, str], found: dict[str, Any]) -> tuple[str, list[tuple[float, float]]]:
         legend = re.sub(r"{{(\w+)}}", lambda label: found["metric"][label[1]], target["legendFormat"])

@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from lib import programs
 from lib.commands import eventually, run
 from lib.gateway import encode, fetch
 from lib.members import Member, free_port
 from lib.relay import relay
 
 from cluster import Cluster, fill
+from prometheus import MINUTE
 
 type Steps = Callable[[Cluster], Iterator[None]]
 
@@ -72,7 +72,7 @@ def backup_destination_fails(cluster: Cluster) -> Iterator[None]:
 def disk_fills_up(cluster: Cluster) -> Iterator[None]:
     cluster.start(1)
     yield
-    cluster.repeat(lambda _: run("fallocate", "-l", "12m", cluster.volumes[0] / f"other-{time.time()}"), 2)
+    cluster.repeat(lambda _: run("fallocate", "-l", "12m", cluster.volumes[0] / f"other-{time.time()}"), MINUTE)
 
 
 @fires("EtchedDiskLow EtchedNoSpace EtchedWaitsForDisk EtchedCheckpointFailing", allows="EtchedDiskFillsUp")
@@ -84,7 +84,7 @@ def disk_is_full(cluster: Cluster) -> Iterator[None]:
         member.ready()
     yield
     leader, follower, _ = cluster.by_role()
-    cluster.repeat(lambda _: fill(cluster.folder / follower.name / "other", 100), 0.05)
+    cluster.repeat(lambda _: fill(cluster.folder / follower.name / "other", 100), 0.2)
     eventually("the alarm", lambda: "alarms" in leader.call("maintenance/alarm"))
     cluster.repeat(lambda number: leader.put(f"key/{number}", random.randbytes(100_000)) if number < 150 else None, 0.1)
 
@@ -134,7 +134,7 @@ def leader_keeps_changing(cluster: Cluster) -> Iterator[None]:
         leader, follower, _ = cluster.by_role()
         leader.call("maintenance/transfer-leadership", targetID=follower.call("maintenance/status")["header"]["member_id"])
 
-    cluster.repeat(move, 3)
+    cluster.repeat(move, 1.5 * MINUTE)
 
 
 @fires("etcdMemberCommunicationSlow")
@@ -244,26 +244,42 @@ def crl_is_truncated(cluster: Cluster) -> Iterator[None]:
     os.truncate(cluster.folder / "revoked.crl", 100)
 
 
-def restore_from(cluster: Cluster, values: str) -> None:
-    """Prepares three members from snapshots that have one key, each with its letter of `values`."""
-    for value in set(values):
-        with Member(cluster, [cluster.etched], f"source-{value}").start() as source:
-            source.put("key", value)
-            run(programs.etcd_tool("etcdctl"), f"--endpoints={source.url}", "snapshot", "save", cluster.folder / f"{value}.db")
-    for member, value in zip(cluster.prepare(3), values):
-        restore = [cluster.etched, "util", "snapshot", "restore", f"{value}.db", f"--data-dir={member.name}", *member.identity]
-        run(*restore, cwd=cluster.folder)
-
-
 @fires("EtchedDataDiffers", allows="etcdNoLeader")
 def member_has_other_data(cluster: Cluster) -> Iterator[None]:
-    """An operator has restored one member from another snapshot. It starts last."""
-    restore_from(cluster, "aab")
-    *agreeing, odd = cluster.members
-    cluster.members = [member.ready() for member in [member.start() for member in agreeing]]
+    """Two members go back to copies of their volumes, and write other entries than the third has, under the same leader and term."""
+    *reverted, odd = cluster.start(3)
+
+    def kill(members: list[Member]) -> None:
+        for member in members:
+            member.stop(signal.SIGKILL)
+
+    def run_from_copies(members: list[Member], value: str, writes: int) -> tuple[str, str]:
+        """Returns the term and the leader, which is probably the first member."""
+        for member in members:
+            run("find", member.name, "-mindepth", "1", "-delete", cwd=cluster.folder)
+            run("cp", "-a", f"{member.name}.copy/.", member.name, cwd=cluster.folder)
+        for member in [members[0].start(), *(member.start("--election-timeout=6000") for member in members[1:])]:
+            member.ready()
+        for number in range(writes):
+            members[-1].put(f"key/{number}", value)
+        status = members[-1].call("maintenance/status")
+        return status["raftTerm"], status["leader"]
+
+    kill(cluster.members)
+    for member in cluster.members:
+        run("cp", "-a", member.name, f"{member.name}.copy", cwd=cluster.folder)
+    for _ in range(5):
+        election = run_from_copies(cluster.members, "first", 10)
+        kill(cluster.members)
+        if run_from_copies(reverted, "second", 30) == election:
+            break
+        kill(reverted)
+    else:
+        raise AssertionError("the elections always ended differently")
+    cluster.members = reverted
     yield
-    cluster.members.append(odd.start())
-    keep_writing(cluster, agreeing[0])
+    cluster.members = [*reverted, odd.start().ready("/livez")]
+    keep_writing(cluster, reverted[0])
     cluster.monitor()
 
 

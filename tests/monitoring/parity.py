@@ -138,7 +138,7 @@ def observe(program: Path) -> tuple[list[tuple[str, dict[str, float]]], dict[str
 def settled(members: list[Member]) -> Counter[str]:
     """The values, once all members have applied everything."""
     earlier, found = None, values(members)
-    while found != earlier:
+    while found != earlier or any(found[it] for it in found if it.endswith("proposals_pending")):
         time.sleep(0.15)
         earlier, found = found, values(members)
     return found

@@ -1,6 +1,7 @@
-"""A Prometheus with the shipped rules and those of etcd's mixin, in which a minute lasts two seconds."""
+"""A Prometheus with the shipped rules and those of etcd's mixin, in which minutes last seconds."""
 
 import json
+import os
 import re
 import threading
 import time
@@ -15,8 +16,8 @@ from lib.gateway import fetch
 from lib.members import Site, free_port
 
 SHIPPED = ROOT / "deploy/monitoring"
-# The seconds that a minute lasts.
-MINUTE = 2
+# The seconds that a minute lasts. A scrape must end within half of it.
+MINUTE = int(os.environ.get("MINUTE_SECONDS", 2))
 SECONDS = {"s": MINUTE / 60, "m": MINUTE, "h": MINUTE * 60}
 
 
@@ -56,7 +57,7 @@ class Prometheus:
         intervals = dict.fromkeys(["scrape_interval", "evaluation_interval"], faster("[30s]")[1:-1])
         config = {"global": intervals, "rule_files": ["alerts.yml", "mixin.yml"], "scrape_configs": [scrape]}
         (self.folder / "prometheus.yml").write_text(json.dumps(config))
-        flags = ["--config.file=prometheus.yml", "--storage.tsdb.path=data", "--query.lookback-delta=10s"]
+        flags = ["--config.file=prometheus.yml", "--storage.tsdb.path=data", f"--query.lookback-delta={5 * MINUTE}s"]
         site.spawn("prometheus", program, *flags, f"--web.listen-address={self.url.removeprefix('http://')}")
         rules = eventually("Prometheus", self.loaded_rules)
         self.rules = {f"{rule['name']}:{rule['labels']['severity']}" for rule in rules}
