@@ -127,7 +127,7 @@ pub(super) async fn run<H: Host>(
     tracing::info!(
         name = node.config().name,
         member_id = format!("{:x}", node.member_id()),
-        cluster_id = format!("{:x}", node.cluster_id()),
+        cluster_id = (!node.awaits_imported_data()).then(|| format!("{:x}", node.cluster_id())),
         version = VERSION,
         git_sha = GIT_SHA,
         settings = config.options.settings,

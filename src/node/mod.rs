@@ -168,6 +168,11 @@ impl<R: Runtime> Node<R> {
         }
     }
 
+    /// Whether it has adopted the decision of a takeover, but has not received the data, and with it etcd's cluster ID.
+    pub(crate) fn awaits_imported_data(&self) -> bool {
+        self.inner.takeover_page.get().is_some() && self.view().members().is_empty()
+    }
+
     /// The member's id.
     pub fn member_id(&self) -> u64 {
         self.inner.member_id

@@ -115,10 +115,10 @@ pub(super) async fn announce<R: Runtime>(node: &Node<R>, disk: &R::Disk) {
     };
     match read.await {
         Ok((Stage::Done(decision), page)) => {
-            if node.view().members().is_empty() {
+            node.serve_takeover(decision.attempt, page);
+            if node.awaits_imported_data() {
                 tracing::info!("{}", advice::awaited_data(decision.proposer));
             }
-            node.serve_takeover(decision.attempt, page);
         }
         // The member serves anyway, because nobody needs the record once all members have switched.
         Err(error) if error.kind() != io::ErrorKind::NotFound => {

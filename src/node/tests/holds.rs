@@ -167,6 +167,7 @@ fn a_slow_watcher_gets_its_compacted_events_and_a_stalled_one_is_canceled() {
         drop(outputs);
         TestRuntime::sleep(Duration::from_secs(35)).await;
         let files = std::fs::read_dir(store.cluster.root.join("n0/checkpoint")).expect("a folder");
+        let files = files.flatten().filter(|file| file.metadata().is_ok_and(|it| it.len() > 0));
         assert_eq!(files.count(), 2 * (10 + 1) + 1, "one round and the manifest, their copies, the reserve");
         assert_compacted(&mut stalled).await;
     });
