@@ -71,13 +71,13 @@ class Cluster(Site):
         """Makes a request at this interval for as long as the cluster runs. It gets its number."""
 
         def client() -> None:
-            began = time.monotonic()
             for number in itertools.count():
+                due = time.monotonic() + seconds
                 try:
                     request(number)
                 except (OSError, http.client.HTTPException) as error:
                     self.errors.append(error)
-                if self.has_ended.wait(max(0, began + (number + 1) * seconds - time.monotonic())):
+                if self.has_ended.wait(max(0, due - time.monotonic())):
                     return
 
         self.clients.append(threading.Thread(target=client, daemon=True))

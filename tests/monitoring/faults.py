@@ -121,8 +121,9 @@ def quorum_is_lost(cluster: Cluster) -> Iterator[None]:
     yield
     for member in others:
         member.stop(signal.SIGKILL)
-    for _ in range(5):
-        cluster.repeat(lambda _: fetch(f"{survivor.url}/v3/kv/put", {"key": encode("key")}, seconds=0.4), 0.5)
+    # The alert needs five failures a second, also if the clients are slowed down.
+    for _ in range(15):
+        cluster.repeat(lambda _: fetch(f"{survivor.url}/v3/kv/put", {"key": encode("key")}, seconds=0.4), 1)
 
 
 @fires("etcdHighNumberOfLeaderChanges", allows=SLOW_REQUESTS)
@@ -247,7 +248,7 @@ def crl_is_truncated(cluster: Cluster) -> Iterator[None]:
 @fires("EtchedDataDiffers", allows="etcdNoLeader")
 def member_has_other_data(cluster: Cluster) -> Iterator[None]:
     """Two members go back to copies of their volumes, and write other entries than the third has, under the same leader and term."""
-    *reverted, odd = cluster.start(3)
+    *reverted, odd = cluster.start(3, "--auto-leader-transfer=false")
 
     def kill(members: list[Member]) -> None:
         for member in members:

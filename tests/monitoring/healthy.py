@@ -25,8 +25,8 @@ def start_busy(cluster: Cluster) -> None:
     cluster.repeat(lambda _: third.call("kv/compaction", revision=first.put("compacted", "")), 20)
     for member in cluster.members:
         request = {"create_request": {"key": encode("key/1"), "range_end": encode("key/2")}}
-        events = fetch(f"{member.url}/v3/watch", request)
-        cluster.repeat(lambda _, events=events: json.loads(events.readline()), 0)
+        events = fetch(f"{member.url}/v3/watch", request, seconds=600)
+        cluster.repeat(lambda _, events=events: json.loads(events.readline()), 0.2)
     cluster.monitor()
     report = run(cluster.etched, "util", "top", f"--endpoints={first.url}", "--count=1")
     assert "m3" in report and "differs" not in report, report
