@@ -20,13 +20,13 @@ class Cluster(Site):
         self.etched, self.prometheus, self.name, self.job = etched, prometheus, name, f"etcd-{name}"
         self.members: list[Member] = []
         self.volumes: list[Path] = []
-        self.errors: list[Exception] = []
+        self.errors: list[str] = []
         self.clients: list[threading.Thread] = []
         self.has_ended = threading.Event()
 
     def __exit__(self, failure: type[BaseException] | None, *rest: object) -> None:
         self.has_ended.set()
-        self.prometheus.scrape(self.job, [])
+        self.prometheus.end(self.job)
         for volume in self.volumes:
             run("umount", "--lazy", volume)
         super().__exit__(failure, *rest)
@@ -75,8 +75,8 @@ class Cluster(Site):
                 due = time.monotonic() + seconds
                 try:
                     request(number)
-                except (OSError, http.client.HTTPException) as error:
-                    self.errors.append(error)
+                except (OSError, http.client.HTTPException, ValueError) as error:
+                    self.errors.append(repr(error))
                 if self.has_ended.wait(max(0, due - time.monotonic())):
                     return
 

@@ -49,11 +49,11 @@ def lines(prometheus: Prometheus, job: str, panel: dict[str, Any]) -> list[list[
         return legend, [(time, float(value)) for time, value in found["values"] if math.isfinite(float(value))]
 
     expression = lambda target: re.sub(r"\$\w+", lambda name: variables[name[0]], target["expr"])
-    return [[series(target, it) for it in prometheus.history(expression(target))] for target in panel["targets"]]
+    return [[series(target, it) for it in prometheus.history(job, expression(target))] for target in panel["targets"]]
 
 
 def check(prometheus: Prometheus, cluster: Cluster) -> None:
-    for variable, expected in zip(DASHBOARD["templating"]["list"][1:], [cluster.job, f"127.0.0.1:{cluster.members[0].port}"]):
+    for variable, expected in zip(DASHBOARD["templating"]["list"][1:], [cluster.job, cluster.members[0].metrics_url.removeprefix("http://")]):
         selector, label = re.fullmatch(r"label_values\((.*), (\w+)\)", variable["query"]).groups()
         assert expected in prometheus.api(f"label/{label}/values", **{"match[]": selector.replace("$job", cluster.job)})
     for panel in PANELS:

@@ -44,6 +44,7 @@ class Prometheus:
     def __init__(self, site: Site, program: Path, mixin_rules: str) -> None:
         self.folder, self.url = site.folder, f"http://127.0.0.1:{free_port()}"
         self.targets: dict[str, list[str]] = {}
+        self.ends: dict[str, float] = {}
         self.lock, self.began = threading.Lock(), time.time()
         run(program.with_name("promtool"), "check", "config", SHIPPED / "prometheus.yml")
         (self.folder / "alerts.yml").write_text(faster((SHIPPED / "alerts.yml").read_text()))
@@ -88,8 +89,14 @@ class Prometheus:
         assert len(found) == 1, f"{expression} returns {found}"
         return float(found[0]["value"][1])
 
-    def history(self, expression: str) -> list[dict[str, Any]]:
-        return self.api("query_range", query=expression, start=self.began, end=time.time(), step=MINUTE)["result"]
+    def history(self, job: str, expression: str) -> list[dict[str, Any]]:
+        """Up to the end of the job's cluster."""
+        end = self.ends.get(job, time.time())
+        return self.api("query_range", query=expression, start=self.began, end=end, step=MINUTE)["result"]
+
+    def end(self, job: str) -> None:
+        self.ends[job] = time.time()
+        self.scrape(job, [])
 
     def scrape(self, job: str, addresses: list[str]) -> None:
         with self.lock:
