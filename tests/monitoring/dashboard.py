@@ -34,7 +34,9 @@ KNOWN = {
     ("quota-is-exhausted", "Failed requests", ""): (9, 15),
     ("disk-is-very-slow", "Log fsync, p99", ""): (1.1, 2.1),
     ("peers-are-distant", "Peer round trips, p99", ""): (0.3, 2),
-    ("backup-destination-fails", "Backup age", "lag"): (60 * MINUTE, 120 * MINUTE),
+    # The fault lasts until the last verification, which precedes it, is an hour old.
+    ("backup-destination-fails", "Backup age", "lag"): (60, 70 * MINUTE),
+    ("backup-destination-fails", "Backup age", "verified"): (60 * MINUTE, 70 * MINUTE),
     ("connections-fill-the-memory", "Memory budgets", "connection"): (0.7, 0.8),
     ("connections-take-the-descriptors", "File descriptors", ""): (0.7, 0.8),
 }
