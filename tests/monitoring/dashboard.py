@@ -34,7 +34,9 @@ KNOWN = {
     ("quota-is-exhausted", "Failed requests", ""): (9, 15),
     ("disk-is-very-slow", "Log fsync, p99", ""): (1.1, 2.1),
     ("peers-are-distant", "Peer round trips, p99", ""): (0.3, 2),
-    ("backup-destination-fails", "Backup age", "lag"): (60 * MINUTE, 120 * MINUTE),
+    # The fault lasts until the last verification, which precedes it, is an hour old.
+    ("backup-destination-fails", "Backup age", "lag"): (60, 70 * MINUTE),
+    ("backup-destination-fails", "Backup age", "verified"): (60 * MINUTE, 70 * MINUTE),
     ("connections-fill-the-memory", "Memory budgets", "connection"): (0.7, 0.8),
     ("connections-take-the-descriptors", "File descriptors", ""): (0.7, 0.8),
 }
@@ -49,11 +51,11 @@ def lines(prometheus: Prometheus, job: str, panel: dict[str, Any]) -> list[list[
         return legend, [(time, float(value)) for time, value in found["values"] if math.isfinite(float(value))]
 
     expression = lambda target: re.sub(r"\$\w+", lambda name: variables[name[0]], target["expr"])
-    return [[series(target, it) for it in prometheus.history(expression(target))] for target in panel["targets"]]
+    return [[series(target, it) for it in prometheus.history(job, expression(target))] for target in panel["targets"]]
 
 
 def check(prometheus: Prometheus, cluster: Cluster) -> None:
-    for variable, expected in zip(DASHBOARD["templating"]["list"][1:], [cluster.job, f"127.0.0.1:{cluster.members[0].port}"]):
+    for variable, expected in zip(DASHBOARD["templating"]["list"][1:], [cluster.job, cluster.members[0].metrics_url.removeprefix("http://")]):
         selector, label = re.fullmatch(r"label_values\((.*), (\w+)\)", variable["query"]).groups()
         assert expected in prometheus.api(f"label/{label}/values", **{"match[]": selector.replace("$job", cluster.job)})
     for panel in PANELS:
