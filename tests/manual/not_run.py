@@ -15,7 +15,7 @@ NOT_RUN = {
     "move-from-etcd": {
         "etched util preflight": "needs a running etcd",
         "install /usr/local/bin/etcd.orig": "needs etcd",
-        "mv /var/lib/etched /var/lib/etched.old\netcdutl": "needs etcdutl",
+        "mv /var/lib/etcd /var/lib/etcd.old\netcdutl": "needs etcdutl",
     },
     "upgrade": {
         "dpkg --install": "needs root and a package",

@@ -35,3 +35,10 @@ def check_traces(lab: Lab, page: Page) -> None:
         machine.service.stop()
     lab.d.run("cp /mnt/*.trace .")
     lab.d.run(check)
+
+
+def check_spans(lab: Lab, page: Page) -> None:
+    """No member starts, because it would dial the page's collector."""
+    (settings,) = page.under("OpenTelemetry", 1)
+    lab.a.configure(settings)
+    lab.a.run("set -a; . /etc/etched.conf; etched --check-config")
