@@ -22,6 +22,9 @@ use crate::types::Member;
 
 /// Time between two reads of the file, and between two rounds of questions.
 const INTERVAL: Duration = Duration::from_secs(1);
+/// Election timeouts for which a founder that has met all others still tries to elect a leader with them after the file
+/// has changed. They may have started over with the new list.
+const FIRST_ELECTIONS: u32 = 10;
 
 impl MembersFile {
     /// Errors: one line with the remedy.
@@ -89,21 +92,25 @@ impl<R: Runtime> Node<R> {
     }
 
     /// Asks the listed members to add this one, as long as it waits as a founder. Completes only if the file changes
-    /// meanwhile, because it then waits for the wrong members.
+    /// before the first leader's log arrives, because it then waits for the wrong members.
     pub(super) async fn ask_while_founding(&self) {
+        let (consensus, mut unchanged_at) = (&self.inner.consensus, R::now());
+        let patience = Duration::from_millis(self.config().election_timeout_ms) * FIRST_ELECTIONS;
         while let Some(file) = &self.config().members_file
-            && self.inner.consensus.is_founding()
+            && consensus.is_blank()
         {
             let (own, others): (Vec<_>, Vec<_>) =
                 file.members.iter().partition(|it| it.name == self.config().name);
             let questions: Vec<_> = own.iter().map(|own| question::<R>(&own.peer_urls, false)).collect();
             let seeds: Vec<&String> = others.iter().flat_map(|it| &it.peer_urls).collect();
-            // Only the leader's call proves that there is a cluster which expects this member.
-            let _ = ask_members::<R>(&self.inner.net, &seeds, &questions, 1).await;
+            if consensus.is_founding() {
+                // Only the leader's call proves that there is a cluster which expects this member.
+                let _ = ask_members::<R>(&self.inner.net, &seeds, &questions, 1).await;
+            }
             R::sleep(INTERVAL).await;
-            let has_changed =
-                self.listed_members().await.is_some_and(|now| answer(&now) != answer(&file.members));
-            if has_changed && self.inner.consensus.is_founding() {
+            if self.listed_members().await.is_none_or(|now| answer(&now) == answer(&file.members)) {
+                unchanged_at = R::now();
+            } else if consensus.is_founding() || consensus.is_blank() && R::now() > unchanged_at + patience {
                 sometimes!("the members file changes before the cluster begins");
                 return;
             }
