@@ -50,10 +50,14 @@ def limit_memory(member: Member, limit: int) -> None:
 
 
 def hold_connections(cluster: Cluster, member: Member, count: int) -> None:
-    connections = [http.client.HTTPConnection("127.0.0.1", member.port, timeout=30) for _ in range(count)]
-    for connection in connections:
+    def connect() -> http.client.HTTPConnection:
+        connection = http.client.HTTPConnection("127.0.0.1", member.port, timeout=30)
         connection.request("GET", "/version")
         connection.getresponse().read()
+        return connection
+
+    # A member with little memory turns a part of such a burst away.
+    connections = [eventually("a connection", connect) for _ in range(count)]
     # The client owns them, so they stay open.
     cluster.repeat(lambda _: connections, 60)
 
