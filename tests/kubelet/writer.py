@@ -106,23 +106,23 @@ class Pause:
 class Writer:
     """During a `with` block, puts a new key to each URL every `interval` seconds, and never repeats a request.
 
-    A request fails after `seconds`. With `reconnect`, each has a new connection. Times are those of time.monotonic.
+    Each URL has one client for each timeout in `seconds`. With `reconnect`, each request has a new connection. Times are those of time.monotonic.
     """
 
     def __init__(self, node: Node, urls: list[str], access: Access = Access(), reconnect: bool = False,
-                 interval: float = 0.1, seconds: float = 5) -> None:
+                 interval: float = 0.1, seconds: tuple[float, ...] = (5,)) -> None:
         self.node, self.urls, self.access = node, urls, access
-        self.reconnect, self.interval, self.seconds = reconnect, interval, seconds
+        self.reconnect, self.interval, self.lanes = reconnect, interval, list(itertools.product(urls, seconds))
         self.prefix = f"/writer/{secrets.token_hex(4)}/"
         self.writes: list[Write] = []
         self.failures: list[Failure] = []
-        self.stopping, self.threads = threading.Event(), ThreadPoolExecutor(len(urls))
+        self.stopping, self.threads = threading.Event(), ThreadPoolExecutor(len(self.lanes))
         self.tasks: list[Future[None]] = []
         self.started, self.stopped = 0.0, 0.0
 
     def __enter__(self) -> Self:
         """Returns when every URL has acknowledged a write."""
-        self.tasks = [self.threads.submit(self.write, *it) for it in enumerate(self.urls)]
+        self.tasks = [self.threads.submit(self.write, lane, *it) for lane, it in enumerate(self.lanes)]
         try:
             self.wait_for_writes()
         except BaseException:
@@ -138,8 +138,8 @@ class Writer:
         for task in self.tasks:
             task.result()
 
-    def write(self, lane: int, url: str) -> None:
-        client = Client(self.node, url, self.access, self.seconds)
+    def write(self, lane: int, url: str, seconds: float) -> None:
+        client = Client(self.node, url, self.access, seconds)
         for number in itertools.count():
             key, value, sent = f"{self.prefix}{lane}/{number}", secrets.token_hex(16), time.monotonic()
             try:
