@@ -132,6 +132,15 @@ fn a_directory_that_cannot_be_taken_over_stays_etcds() {
 }
 
 #[test]
+fn a_start_waits_for_an_etcd_that_is_just_ending() {
+    let mut site = killed("3.7");
+    site.sh("flock d0/member/snap/db sh -c 'touch locked; sleep 1' > /dev/null 2>&1 &");
+    eventually(|| site.try_sh("test -e locked"));
+    site.start(0, &[]);
+    assert_answers(&site, true);
+}
+
+#[test]
 fn files_that_cannot_be_set_aside_stay_etcds() {
     let mut site = killed("3.7");
     site.sh("mkdir d0/member/etcd");

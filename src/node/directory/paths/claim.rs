@@ -48,7 +48,10 @@ impl<H: FileSystem> Claim<H> {
         EtcdFiles::end_trial(&Layout::read(files, top), paths.wal_dir)
             .map_err(|error| unusable(top, &error))?;
         let (etcd, layout) = (find_etcd(files, paths)?, Layout::read(files, top));
-        let etcd_lock = etcd.as_ref().map(EtcdFiles::lock).transpose()?.flatten();
+        let etcd_lock = match &etcd {
+            Some(etcd) => lock_database(etcd).await?,
+            None => None,
+        };
         let mut claim = Claim { created, layout, log: None, sync, lock_file, folder_locks, etcd, etcd_lock };
         if claim.etcd.is_none() {
             claim.inspect(paths).await?;
@@ -190,6 +193,15 @@ async fn lock<H: FileSystem>(host: &H, path: &Path, folder: &Path, flag: &str) -
             }
         }
     }
+}
+
+/// The etcd of a member that was killed ends a moment after it.
+async fn lock_database<H: FileSystem>(etcd: &EtcdFiles<H>) -> Result<Option<H::Lock>, String> {
+    let deadline = H::Runtime::now() + LOCK_TIMEOUT;
+    while etcd.is_in_use() && H::Runtime::now() < deadline {
+        H::Runtime::sleep(LOCK_INTERVAL).await;
+    }
+    etcd.lock()
 }
 
 fn absent(

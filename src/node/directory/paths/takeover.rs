@@ -63,6 +63,11 @@ impl<H: FileSystem> EtcdFiles<H> {
         &self.files.host
     }
 
+    pub(super) fn is_in_use(&self) -> bool {
+        let database = self.snap.join(DATABASE);
+        self.files.is_file(&database) && self.host().is_locked(&database)
+    }
+
     /// Keeps etcd from opening its database. `None` if that has moved already. Errors: etcd is running.
     pub fn lock(&self) -> Result<Option<H::Lock>, String> {
         let (database, top) = (self.snap.join(DATABASE), self.top.display());
