@@ -106,7 +106,8 @@ class Pause:
 class Writer:
     """During a `with` block, puts a new key to each URL every `interval` seconds, and never repeats a request.
 
-    Each URL has one client for each timeout in `seconds`. With `reconnect`, each request has a new connection. Times are those of time.monotonic.
+    Each URL has one client for each timeout in `seconds`. With `reconnect`, each request has a new connection.
+    Times are those of time.monotonic.
     """
 
     def __init__(self, node: Node, urls: list[str], access: Access = Access(), reconnect: bool = False,
