@@ -2,7 +2,7 @@
 
 use prost::Message;
 
-const PROTOS: [&str; 13] = [
+const PROTOS: [&str; 14] = [
     "authpb/auth.proto",
     "etcdserverpb/auth.proto",
     "etcdserverpb/cluster.proto",
@@ -12,6 +12,7 @@ const PROTOS: [&str; 13] = [
     "etcdserverpb/maintenance.proto",
     "etcdserverpb/watch.proto",
     "etchedpb/insight.proto",
+    "etchedpb/tenants.proto",
     "grpc/health/health.proto",
     "mvccpb/kv.proto",
     "v3electionpb/election.proto",

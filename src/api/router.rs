@@ -15,7 +15,7 @@ use super::http::handler::boxed;
 use super::http::request_body::RequestBody;
 use super::services::call::Call;
 use super::services::{
-    auth, cluster, election, health, http_endpoints, insight, kv, lease, lock, maintenance, watch,
+    auth, cluster, election, health, http_endpoints, insight, kv, lease, lock, maintenance, tenants, watch,
 };
 use super::spans::Spans;
 use crate::node::Node;
@@ -71,6 +71,7 @@ async fn call_service<R: Runtime>(
         "etcdserverpb.Cluster" => Box::pin(cluster::serve(&call)).await,
         "etcdserverpb.Maintenance" => Box::pin(maintenance::serve(&call)).await,
         "etchedpb.Insight" => Box::pin(insight::serve(&call)).await,
+        "etchedpb.Tenants" => Box::pin(tenants::serve(&call)).await,
         "grpc.health.v1.Health" => health::serve(call),
         "v3lockpb.Lock" => Box::pin(lock::serve(&call)).await,
         "v3electionpb.Election" => Box::pin(election::serve(call)).await,
@@ -93,9 +94,14 @@ fn is_about_member(path: &str) -> bool {
 
 /// Whether a learner serves the method (etcd:CL10). It checks itself whether a range is serializable.
 fn is_for_learners(path: &str) -> bool {
-    const METHODS: [&str; 3] =
-        ["/etcdserverpb.KV/Range", "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Snapshot"];
-    METHODS.contains(&path) || matches!(service(path), "grpc.health.v1.Health" | "etchedpb.Insight")
+    const METHODS: [&str; 5] = [
+        "/etcdserverpb.KV/Range",
+        "/etcdserverpb.Maintenance/Status",
+        "/etcdserverpb.Maintenance/Snapshot",
+        "/etchedpb.Insight/Usage",
+        "/etchedpb.Insight/Activity",
+    ];
+    METHODS.contains(&path) || service(path) == "grpc.health.v1.Health"
 }
 
 /// Whether this is an HTTP/2 request with the content type `application/grpc`, alone or with a subtype or

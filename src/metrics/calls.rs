@@ -64,7 +64,11 @@ const METHODS: &[(&str, &str)] = &[
     ("/etcdserverpb.Auth/UserList", UNARY),
     ("/etcdserverpb.Auth/UserRevokeRole", UNARY),
     ("/etchedpb.Insight/Activity", UNARY),
+    ("/etchedpb.Insight/History", UNARY),
     ("/etchedpb.Insight/Usage", UNARY),
+    ("/etchedpb.Tenants/List", UNARY),
+    ("/etchedpb.Tenants/SetLimits", UNARY),
+    ("/etchedpb.Tenants/SetQuota", UNARY),
 ];
 
 /// Names of gRPC's status codes, by number.

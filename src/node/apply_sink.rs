@@ -7,10 +7,11 @@ use futures_util::future::BoxFuture;
 
 use super::auth::Logins;
 use super::integrity::Integrity;
+use super::journal::Journal;
 use super::lease::Lessor;
 use super::metrics::Metrics;
 use super::published::Published;
-use super::requests::log_change;
+use super::requests::{log_change, log_large_delete};
 use super::space::Space;
 use crate::backup::continuous::Backlog;
 use crate::runtime::{Observation, Runtime};
@@ -28,6 +29,7 @@ pub(super) struct NodeApplySink<R: Runtime> {
     pub proposer: (u64, u64),
     pub space: Arc<Space>,
     pub integrity: Arc<Integrity>,
+    pub journal: Arc<Journal>,
     /// `None` without a continuous backup.
     pub backlog: Option<Arc<Backlog>>,
 }
@@ -53,7 +55,9 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
         let RequestId { member, incarnation, .. } = envelope.request_id;
         self.metrics.applied.count(&envelope.command, applied, (member, incarnation) == self.proposer);
         if applied.response.is_ok() {
+            self.journal.note::<R>(state, envelope, applied);
             log_change(state, index, envelope);
+            log_large_delete(state, envelope, applied);
         }
     }
 
@@ -81,6 +85,7 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
         if let Some((backlog, last)) = self.backlog.as_ref().zip(batch.last()) {
             backlog.applied::<R>(last.position.index, &view);
         }
+        self.journal.published(&view, !events.is_empty());
         self.lessor.published(&view);
         batch.iter().for_each(|entry| self.logins.applied(entry));
         self.space.published(&view);

@@ -39,6 +39,11 @@ impl<R: Runtime> Reader<'_, R> {
         self.0.read_barrier(context)
     }
 
+    /// See [`Node::admit`].
+    pub fn admit(self, context: RequestContext) -> impl Future<Output = Result<(), Error>> {
+        self.0.admit(context)
+    }
+
     /// See [`Node::may_change_many`].
     pub async fn may_change_many(self, view: &View, command: &Command) -> bool {
         self.0.may_change_many(view, command).await

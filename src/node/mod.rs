@@ -16,6 +16,7 @@ mod handles;
 #[cfg(any(test, mutants))]
 mod inspect;
 mod integrity;
+mod journal;
 pub mod jwt;
 mod lagging_write;
 mod lease;
@@ -37,6 +38,7 @@ pub mod sharing;
 mod shutdown;
 mod space;
 mod status;
+mod tenants;
 #[cfg(test)]
 mod tests;
 pub(crate) mod v2;
@@ -123,6 +125,8 @@ struct Inner<R: Runtime> {
     /// `None` unless the member serves the v2 API.
     v2: Option<Arc<v2::Hub<R>>>,
     integrity: Arc<Integrity>,
+    journal: Arc<journal::Journal>,
+    meters: tenants::Meters,
     /// For work that serves no client.
     slow_requests: SlowLog,
     request_lines: requests::Throttle,

@@ -12,6 +12,7 @@ use super::directory::Ready;
 use super::directory::recovery::{self, Recovery};
 use super::directory::storage::Storage;
 use super::integrity::{self, Integrity};
+use super::journal::{self, Journal};
 use super::lease::{self, Lessor};
 use super::members;
 use super::metrics::Metrics;
@@ -57,7 +58,8 @@ impl<R: Runtime> Node<R> {
         let storage = Storage::<R>::open(&disk, &config, imported).await?;
         let raft = consensus_config(&config, &identity, &storage);
         let budgets = budgets::<R>(&config);
-        let sink = Arc::new(new_sink(&config, &identity, &storage, jwt, &budgets));
+        let journal = Journal::open::<R>(&disk, identity.directory).await;
+        let sink = Arc::new(new_sink(&config, &identity, &storage, jwt, &budgets, journal));
         let (storage, due) = storage.for_consensus(&disk, &raft.start, &identity).await?;
         let v2 = serves_v2.then(|| Arc::new(v2::Hub::new(&sink.published.view())));
         let sinks = (sink.clone() as _, v2.clone().map(|hub| hub as _));
@@ -81,6 +83,8 @@ impl<R: Runtime> Node<R> {
                 space: sink.space.clone(),
                 v2,
                 integrity: sink.integrity.clone(),
+                journal: sink.journal.clone(),
+                meters: Default::default(),
                 slow_requests: slow_requests(&config),
                 request_lines: Default::default(),
                 windows: Default::default(),
@@ -121,6 +125,7 @@ fn new_sink<R: Runtime>(
     storage: &Storage<R>,
     jwt: Option<Arc<Jwt<R>>>,
     budgets: &Budgets,
+    journal: Journal,
 ) -> NodeApplySink<R> {
     let (cache, published) = (storage.checkpoint.tables.cache(), publish_recovered_state(identity, storage));
     config.value_cache_bytes.into_iter().for_each(|bytes| cache.set_capacity(bytes, R::memory()));
@@ -137,6 +142,7 @@ fn new_sink<R: Runtime>(
             budgets.reads().clone(),
         )),
         integrity: Arc::<Integrity>::default(),
+        journal: Arc::new(journal),
         backlog: config.backup.as_ref().map(|_| Arc::default()),
         published,
     }
@@ -164,6 +170,7 @@ fn start_tasks<R: Runtime>(node: &Node<R>) {
     members::background::start(node);
     node.inner.logins.follow_keys();
     node.start_side_job(SideJob::Maintenance, settings::run);
+    node.start_side_job(SideJob::Maintenance, journal::run);
     node.start_side_job(SideJob::Compaction, auto_compaction::run);
     if node.inner.config.backup.is_some() {
         node.start_side_job(SideJob::Backup, back_up);

@@ -19,7 +19,7 @@ use crate::state::v2;
 use crate::state::{Applied, reads_values};
 use crate::store::codec::{self, envelope};
 use crate::types::{
-    AuthCommand, Caller, Command, CompactionRequest, DeleteRangeRequest, DeleteRangeResponse, Envelope,
+    AuthCommand, Caller, Command, CompactionRequest, DeleteRangeRequest, DeleteRangeResponse, Duty, Envelope,
     Error, LogPosition, Operation, PutRequest, PutResponse, RequestId, Response, TxnRequest, TxnResponse,
 };
 
@@ -64,14 +64,14 @@ impl<R: Runtime> Node<R> {
         }
     }
 
-    /// KV.Compact through the log, for root (etcd:C6); `physical` waits for the removal on this member
+    /// KV.Compact through the log, for root and [`Duty::Compact`] (etcd:C6); `physical` waits for the removal on this member
     /// (etcd:C3).
     pub async fn compact(
         &self,
         request: CompactionRequest,
         context: RequestContext,
     ) -> Result<Header, Error> {
-        self.permit_admin(context)?;
+        self.permit_duty(context, Duty::Compact)?;
         let (_, header) = self.propose(Command::Compaction(request), context).await?;
         if request.physical {
             // Only the client's own deadline limits this wait. The compaction has succeeded either way.
@@ -100,6 +100,7 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> Result<(Response, Header), Error> {
         self.permit_proposal(&command, context).await?;
+        self.admit_proposal(&command, context).await?;
         let (needed_bytes, may_be_repeated) = match &command {
             // Only the proposer refuses these, because apply accepts them under an alarm.
             Command::Auth(change) => (self.view().auth().space_bytes(change) as usize, false),
@@ -375,7 +376,11 @@ fn writes_keys(command: &Command) -> bool {
 /// Whether apply checks the permissions of the user.
 fn needs_caller(command: &Command) -> bool {
     match command {
-        Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_) | Command::LeaseRevoke { .. } => true,
+        Command::Put(_)
+        | Command::DeleteRange(_)
+        | Command::Txn(_)
+        | Command::LeaseRevoke { .. }
+        | Command::Rule(_) => true,
         Command::Auth(change) => !matches!(change, AuthCommand::Authenticate { .. }),
         _ => false,
     }
@@ -391,6 +396,7 @@ fn name(command: &Command) -> &'static str {
         Command::LeaseGrant { .. } => "lease grant",
         Command::LeaseRevoke { .. } => "lease revoke",
         Command::Auth(_) => "change of users or roles",
+        Command::Rule(_) => "change of a quota or limit",
         Command::Alarm(_) => "alarm",
         Command::Downgrade(_) => "downgrade",
         _ => "change of members",

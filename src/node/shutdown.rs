@@ -73,6 +73,7 @@ impl<R: Runtime> Node<R> {
             self.inner.published.stop();
             Box::pin(self.inner.backup.finish(has_led, || self.has_diverged())).await;
             self.inner.consensus.stop().await;
+            Box::pin(self.close_journal()).await;
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::metrics::Histogram;
 use crate::runtime::{Either, Runtime, SideJob, select};
 use crate::state::{HashKv, View};
 use crate::types::limits::ETCD_VERSION;
-use crate::types::{Error, Gauges};
+use crate::types::{Duty, Error, Gauges};
 
 /// What a member says of itself while its log waits for a disk that hangs.
 pub(crate) const STALLED: &str = "a log sync is stalled";
@@ -116,10 +116,10 @@ impl<R: Runtime> Node<R> {
         self.inner.consensus.is_stuck()
     }
 
-    /// Maintenance.Defragment, for root: gives disk space back. Errors: NoSpace, Stopped; as those of
-    /// [`Node::permit_admin`].
+    /// Maintenance.Defragment: gives disk space back. Errors: NoSpace, Stopped; as those of
+    /// [`Node::permit_duty`].
     pub async fn defragment_files(&self, context: RequestContext) -> Result<(), Error> {
-        self.permit_admin(context)?;
+        self.permit_duty(context, Duty::Compact)?;
         let (metrics, began) = (&self.inner.metrics, R::now());
         let _running = metrics.defragmentations.clone();
         match select(self.stopping(), self.inner.consensus.defragment()).await {
@@ -130,12 +130,12 @@ impl<R: Runtime> Node<R> {
         Ok(())
     }
 
-    /// Maintenance.HashKV, for root (etcd:MA9). Errors: Compacted, FutureRev; as those of [`Node::permit_admin`].
+    /// Maintenance.HashKV (etcd:MA9). Errors: Compacted, FutureRev; as those of [`Node::permit_duty`].
     pub async fn hash_kv(&self, revision: i64, context: RequestContext) -> Result<(HashKv, Header), Error> {
         self.hash_view(context, &self.inner.metrics.hash_seconds, move |view| view.hash_kv(revision)).await
     }
 
-    /// Maintenance.Hash, for root (etcd:MA8): a hash of all records. Errors as those of [`Node::permit_admin`].
+    /// Maintenance.Hash (etcd:MA8): a hash of all records. Errors as those of [`Node::permit_duty`].
     pub async fn hash_all(&self, context: RequestContext) -> Result<(u32, Header), Error> {
         self.hash_view(context, &self.inner.metrics.full_hash_seconds, |view| Ok(view.hash_records())).await
     }
@@ -147,7 +147,7 @@ impl<R: Runtime> Node<R> {
         seconds: &Histogram,
         hash: impl FnOnce(View) -> Result<T, Error> + Send + 'static,
     ) -> Result<(T, Header), Error> {
-        self.permit_admin(context)?;
+        self.permit_duty(context, Duty::Inspect)?;
         let view = if self.is_behind_shown() { self.read_barrier(context).await? } else { self.view() };
         let header = self.header(view.revision());
         let began = R::now();

@@ -13,6 +13,7 @@ use super::requests::Listed;
 use crate::runtime::channel::Notify;
 use crate::runtime::{Instant, Runtime, select, yield_to_io};
 use crate::state::View;
+use crate::state::auth::AuthVersion;
 use crate::state::watch::{Filters, Hub, SessionId, SharedHub, WatcherSpec};
 use crate::types::limits::MIN_PROGRESS_INTERVAL_MS;
 use crate::types::{Error, KeyRange, Login};
@@ -28,7 +29,7 @@ pub struct WatchSession<R: Runtime> {
     /// The name in the client's certificate, if that is what identifies the user.
     certificate_user: Option<Arc<str>>,
     /// The version of users and roles at which the last check of all watchers began.
-    permitted_at: Option<(u64, bool)>,
+    permitted_at: Option<AuthVersion>,
     id: SessionId,
     listed: Option<Listed>,
     /// Wakes the stream when it has output.
@@ -67,6 +68,10 @@ impl<R: Runtime> WatchSession<R> {
             None => Ok(()),
             Some(token) => Box::pin(self.node.identify(token, self.context)).await.map(|it| self.login = it),
         };
+        let identified = match identified {
+            Ok(()) if self.login.is_some() => Box::pin(self.admit_watcher()).await,
+            other => other,
+        };
         // Copies, because the request's keys would keep the buffer of the connection alive.
         let key = if request.range.key.is_empty() { &[0] } else { request.range.key.as_ref() };
         let range_end = Bytes::copy_from_slice(&request.range.range_end);
@@ -90,7 +95,10 @@ impl<R: Runtime> WatchSession<R> {
         let mut hub = self.node.inner.published.hub();
         // A negative start revision is reported first, as in etcd (etcd:W9, etcd:W12).
         let range = create.range.clone();
-        let permitted = identified.and_then(|()| self.permit()(hub.history(), &range));
+        let has_room = || if self.has_room(&hub) { Ok(()) } else { Err(Error::TooManyRequests) };
+        let permitted =
+            identified.and_then(|()| self.permit()(hub.history(), &range)).and_then(|()| has_room());
+        hub.set_user(self.id, self.login.map(|login| login.user));
         let objection = permitted.err().map(Error::text).or_else(|| hub.objection(self.id, &create));
         match permitted {
             Err(error) if create.start_revision >= 0 => hub.refuse(self.id, refusal_reason(error)),
@@ -101,6 +109,23 @@ impl<R: Runtime> WatchSession<R> {
             self.node.note_refused_watcher(&range, reason);
         }
         self.notifier.notify_one();
+    }
+
+    /// Counts a message of the client towards its user's rate. Errors as [`Node::admit`].
+    pub(crate) async fn admit(&self) -> Result<(), Error> {
+        self.node.admit(RequestContext { login: self.login, ..self.context }).await
+    }
+
+    /// The same for a new watcher, which is refused just as slowly if the user has too many.
+    async fn admit_watcher(&self) -> Result<(), Error> {
+        self.admit().await?;
+        let has_room = self.has_room(&self.node.inner.published.hub());
+        if has_room { Ok(()) } else { Err(self.node.refuse(self.context).await) }
+    }
+
+    fn has_room(&self, hub: &Hub<View>) -> bool {
+        let user = self.login.and_then(|login| hub.history().auth().limited(login.user));
+        user.is_none_or(|user| hub.watchers_of(user.id) < user.limits().watchers)
     }
 
     /// Decides whether the stream's user may watch a range.
@@ -128,7 +153,9 @@ impl<R: Runtime> WatchSession<R> {
             }
             act(hub, self.id)
         });
-        self.permitted_at = permitted_at;
+        if std::mem::replace(&mut self.permitted_at, permitted_at) != permitted_at {
+            self.node.follow_limits(self.login);
+        }
         result
     }
 

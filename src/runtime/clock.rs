@@ -67,6 +67,16 @@ impl fmt::Display for WallTime {
 }
 
 impl WallTime {
+    /// The time that is `milliseconds` after the Unix epoch.
+    pub fn from_milliseconds(milliseconds: i64) -> WallTime {
+        WallTime(i128::from(milliseconds) * 1_000_000)
+    }
+
+    /// Whole milliseconds since the Unix epoch.
+    pub fn milliseconds(self) -> i64 {
+        i64::try_from(self.0.div_euclid(1_000_000)).unwrap_or(i64::MAX)
+    }
+
     /// Reads a time in the form of RFC 3339, such as `2026-11-24T12:00:00Z` or `2026-11-24T13:00:00.5+01:00`.
     pub fn parse(text: &str) -> Option<WallTime> {
         OffsetDateTime::parse(text, &Rfc3339).ok().map(|time| WallTime(time.unix_timestamp_nanos()))

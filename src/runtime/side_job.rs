@@ -45,7 +45,7 @@ pub(crate) enum SideJob {
     /// Threads of libraries that no other job owns.
     Library,
     Logging,
-    /// Hashes for clients, the end of a downgrade, and following `--members-file`.
+    /// Hashes for clients, the journal, the end of a downgrade, and following `--members-file`.
     Maintenance,
     Metrics,
     Profile,

@@ -41,7 +41,7 @@ impl State {
             Command::Txn(request) if request.has_ranges() => Write::deferring(),
             _ => Write::default(),
         };
-        let response = self.execute(&envelope.command, resolved, &mut write, &mut events);
+        let response = self.execute(envelope, resolved, &mut write, &mut events);
         let ranges = write.take_deferred();
         // Either a tick has added the events or `write` has them. Those of a large delete are not copied.
         let committed = self.commit(write);
@@ -83,7 +83,7 @@ impl State {
     /// adds its events to `events`.
     fn execute(
         &mut self,
-        command: &Command,
+        Envelope { command, caller, .. }: &Envelope,
         resolved: &Resolved,
         write: &mut Write,
         events: &mut Vec<Event>,
@@ -91,6 +91,7 @@ impl State {
         match command {
             Command::Put(request) => {
                 self.check_put(request)?;
+                self.require_room_for_put(request)?;
                 self.put(request, resolved, write).map(Response::Put)
             }
             Command::DeleteRange(request) => Ok(Response::DeleteRange(self.delete_range(request, write))),
@@ -100,7 +101,7 @@ impl State {
                 members.publish(member);
                 Ok(())
             }),
-            Command::LeaseGrant { id, ttl } => self.grant(*id, *ttl),
+            Command::LeaseGrant { id, ttl } => self.grant(*id, *ttl, *caller),
             Command::LeaseRevoke { id } => self.revoke(*id, write),
             Command::LeaseTick(tick) => self.tick(tick, events),
             Command::Auth(command) => self.auth(command),
@@ -122,6 +123,7 @@ impl State {
                 indexes.iter().for_each(|(member, index)| members.acknowledge(*member, *index));
                 Ok(())
             }),
+            Command::Rule(change) => self.change_rule(change),
             Command::Alarm(change) => self.change_alarms(*change),
             Command::Settings(record) => {
                 self.change_safeguards(|safeguards| safeguards.settings = Some((**record).clone()));
@@ -139,8 +141,9 @@ impl State {
         write.changes.into_iter().map(|change| self.event(change)).collect()
     }
 
-    /// Updates leases (etcd:P8, etcd:L13) and digest for a changed key.
+    /// Updates quotas, leases (etcd:P8, etcd:L13) and digest for a changed key.
     fn track_change(&mut self, change: &Change) {
+        self.quotas.count(change);
         if let Some(replaced) = &change.replaced {
             replaced.verify_head();
             self.leases.detach(replaced);

@@ -9,9 +9,10 @@ use std::collections::BTreeSet;
 use super::{State, View};
 use crate::state::auth::Needs;
 use crate::state::lease::Question;
+use crate::types::limits::SAFEGUARDS_LEVEL;
 use crate::types::{
-    Access, AuthCommand, Caller, Command, DeleteRangeRequest, Envelope, Error, KeyRange, LeaseId, Login,
-    PutRequest, RequestOp, TxnRequest, UNKNOWN_USER, UserId,
+    Access, AuthCommand, Caller, Command, DeleteRangeRequest, Duty, Envelope, Error, KeyRange, LeaseId,
+    Login, PutRequest, RequestOp, Standing, TxnRequest, UNKNOWN_USER, UserId,
 };
 
 /// The keys that a request accesses.
@@ -58,6 +59,14 @@ impl<'a> Accessed<'a> {
     }
 }
 
+fn changes_keys_or_leases(command: &Command) -> bool {
+    let mut ops = command.transactions().into_iter().flat_map(TxnRequest::ops);
+    matches!(
+        command,
+        Command::Put(_) | Command::DeleteRange(_) | Command::LeaseGrant { .. } | Command::LeaseRevoke { .. }
+    ) || ops.any(|op| matches!(op, RequestOp::Put(_) | RequestOp::DeleteRange(_)))
+}
+
 impl State {
     /// Whether the caller may execute the command. Commands that only members propose need no permission,
     /// and neither does a lease grant, which accesses no keys.
@@ -69,6 +78,11 @@ impl State {
         if !self.auth.is_enabled() {
             return Ok(());
         }
+        if self.auth.standing(caller.map(|caller| caller.user)) != Standing::Full
+            && changes_keys_or_leases(command)
+        {
+            return Err(Error::PermissionDenied);
+        }
         match command {
             Command::Put(put) => self.permit_keys(caller, Accessed::default().put(put)),
             Command::DeleteRange(delete) => self.permit_keys(caller, Accessed::default().delete(delete)),
@@ -78,11 +92,11 @@ impl State {
                 self.permit_lease(caller, *id, Access::Write)
             }
             Command::Auth(AuthCommand::Authenticate { .. }) => Ok(()),
-            Command::Auth(_) => self.permit_admin(caller),
+            Command::Auth(_) | Command::Rule(_) => self.permit_admin(caller),
             // Those that members propose by themselves have no caller.
-            Command::Compaction(_) | Command::Alarm(_) | Command::Downgrade(_) if caller.is_some() => {
-                self.permit_admin(caller)
-            }
+            Command::Compaction(_) if caller.is_some() => self.permit_duty(caller, Duty::Compact),
+            Command::Alarm(_) if caller.is_some() => self.permit_duty(caller, Duty::Alarm),
+            Command::Downgrade(_) if caller.is_some() => self.permit_admin(caller),
             Command::Compaction(_)
             | Command::Alarm(_)
             | Command::Downgrade(_)
@@ -101,6 +115,19 @@ impl State {
     /// the caller's token was voided after the proposing member had checked it.
     fn permit_admin(&self, caller: Option<Caller>) -> Result<(), Error> {
         self.auth.permit_admin(caller.map(|caller| caller.user))?;
+        self.require_valid_token(caller)
+    }
+
+    /// The same with the role of `duty`, which earlier levels do not know.
+    fn permit_duty(&self, caller: Option<Caller>, duty: Duty) -> Result<(), Error> {
+        if self.level < SAFEGUARDS_LEVEL {
+            return self.permit_admin(caller);
+        }
+        self.auth.permit_duty(caller.map(|caller| caller.user), duty)?;
+        self.require_valid_token(caller)
+    }
+
+    fn require_valid_token(&self, caller: Option<Caller>) -> Result<(), Error> {
         let is_void = caller.is_some_and(|one| !self.auth.is_valid_token(one.user, one.auth_revision));
         sometimes!("a token is voided between a change of users and its place in the log", is_void);
         if is_void { Err(Error::AuthOldRevision) } else { Ok(()) }

@@ -3,8 +3,8 @@
 
 use super::{State, View};
 use crate::types::{
-    Command, Compare, CompareResult, CompareTarget, KeyRange, KeyValue, PutRequest, RequestOp, Steps,
-    TxnRequest,
+    Command, Compare, CompareResult, CompareTarget, KeyRange, KeyValue, PutRequest, RequestOp, RuleChange,
+    Steps, TxnRequest,
 };
 
 /// A command that deletes this many keys takes too long for the Raft thread.
@@ -113,6 +113,15 @@ impl State {
                     steps.spend(Steps::LONG);
                 }
             }
+            Command::Rule(change)
+                if let RuleChange::Quota { prefix, .. } = &**change
+                    && self.quotas.get(prefix).is_none() =>
+            {
+                let versions =
+                    self.store.range_versions(&KeyRange::of_prefix(prefix), self.compact_revision());
+                steps.spend(Steps::CHANGE);
+                steps.spend_each(versions.map(|_| Steps::SEARCH));
+            }
             _ => steps.spend(Steps::CHANGE),
         }
     }
@@ -152,6 +161,11 @@ fn tombstone(record: &KeyValue) -> usize {
 }
 
 impl View {
+    /// Spends the steps that the compares of `txn` may take.
+    pub(crate) fn weigh_compares(&self, txn: &TxnRequest, steps: &mut Steps) {
+        self.0.weigh_compares(txn, steps);
+    }
+
     /// Spends the steps that the changes of `command` may take.
     pub(crate) fn weigh_changes(&self, command: &Command, steps: &mut Steps) {
         self.0.weigh_changes(command, steps);

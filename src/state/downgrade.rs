@@ -28,17 +28,18 @@ impl State {
         }
     }
 
-    /// Errors: DowngradeInProgress; InvalidDowngradeTarget, if it would lose v2 data.
+    /// Errors: DowngradeInProgress; InvalidDowngradeTarget, if it would lose v2 data, a quota or a limit.
     pub(super) fn step_downgrade(&mut self, step: DowngradeStep) -> Result<Response, Error> {
         let next = match (step, self.downgrade) {
             (DowngradeStep::Enable(_), Some(_)) => return Err(Error::DowngradeInProgress),
-            (DowngradeStep::Enable(_), None) if self.downgrade_loses_v2() => {
+            (DowngradeStep::Enable(_), None) if self.downgrade_loses_v2() || self.has_rules() => {
                 return Err(Error::InvalidDowngradeTarget);
             }
             (DowngradeStep::Enable(target), None) => Some(Downgrade { target, newer_level: self.level }),
             (DowngradeStep::LowerLevel, downgrade) => {
                 if self.usable_level() < SAFEGUARDS_LEVEL {
                     self.change_safeguards(|safeguards| *safeguards = Safeguards::default());
+                    self.accumulators.remove(std::mem::take(&mut self.lease_owners).hash());
                 }
                 let newer = self.level;
                 self.level = self.usable_level();

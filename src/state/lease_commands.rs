@@ -5,11 +5,13 @@ use super::{State, View};
 use crate::state::lease::Leases;
 use crate::state::mvcc::Write;
 use crate::types::limits::{MAX_TICK_EXPIRED_KEYS, MAX_TICK_EXPIRIES};
-use crate::types::{Error, Event, LeaseId, LeaseRecord, LeaseTick, LeaseTickResponse, Response};
+use crate::types::{Caller, Error, Event, LeaseId, LeaseRecord, LeaseTick, LeaseTickResponse, Response};
 
 impl State {
-    pub(super) fn grant(&mut self, id: LeaseId, ttl: i64) -> Result<Response, Error> {
+    pub(super) fn grant(&mut self, id: LeaseId, ttl: i64, caller: Option<Caller>) -> Result<Response, Error> {
+        self.require_room_for_lease(caller)?;
         self.leases.grant(id, ttl)?;
+        self.own_lease(id, caller);
         if let Some(lease) = self.leases.get(id) {
             self.accumulators.add(digest::lease(&lease.record(id)));
         }
@@ -21,6 +23,7 @@ impl State {
     pub(super) fn revoke(&mut self, id: LeaseId, write: &mut Write) -> Result<Response, Error> {
         let lease = self.leases.revoke(id)?;
         self.accumulators.remove(digest::lease(&lease.record(id)));
+        self.accumulators.remove(self.lease_owners.remove(id));
         self.touched_leases.push(id);
         for record in lease.keys() {
             record.verify_head();

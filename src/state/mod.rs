@@ -32,6 +32,7 @@ mod resolve;
 mod restore;
 mod safeguards;
 mod slow_changes;
+mod tenants;
 mod txn;
 pub(crate) mod v2;
 mod v2_commands;
@@ -60,10 +61,11 @@ use std::sync::Arc;
 
 use client_table::ClientTable;
 use digest::Accumulators;
+use tenants::{LeaseOwners, Quotas};
 
 use crate::types::{
     Alarm, AuthRecord, Digest, Disposal, Downgrade, Error, Event, Hold, KeyValue, LeaseId, Member, Response,
-    RetryRecord, Safeguards, limits,
+    RetryRecord, Rules, Safeguards, UserId, limits,
 };
 use auth::Auth;
 use lease::Leases;
@@ -88,6 +90,9 @@ pub struct State {
     downgrade: Option<Downgrade>,
     /// Invariant: it is empty below `limits::SAFEGUARDS_LEVEL`.
     safeguards: Arc<Safeguards>,
+    /// Invariant: these two are empty below that level too. Each quota counts the records of its prefix.
+    quotas: Quotas,
+    lease_owners: LeaseOwners,
     /// Invariant: the sum covers all fields above. Each change of a field updates it.
     accumulators: Accumulators,
     /// See [`State::take_touched_leases`].
@@ -139,6 +144,8 @@ pub struct StateMeta {
     pub alarms: Vec<Alarm>,
     /// The state that came with level 5.
     pub safeguards: Safeguards,
+    /// Quotas and limits.
+    pub rules: Rules,
     /// The digest's sum over live records, leases and the parts above.
     pub sum: Digest,
     /// The digest's chain over all events and compactions.
@@ -164,6 +171,8 @@ impl State {
             level: limits::MIN_LEVEL,
             downgrade: None,
             safeguards: Arc::default(),
+            quotas: Quotas::default(),
+            lease_owners: LeaseOwners::default(),
             accumulators: Accumulators::default(),
             touched_leases: Vec::new(),
             v2: Arc::default(),
@@ -202,6 +211,11 @@ impl State {
         &self.leases
     }
 
+    /// The name of a user; empty if there is none.
+    pub(crate) fn user_name(&self, id: Option<UserId>) -> &str {
+        id.and_then(|id| self.auth.user_by_id(id)).map_or("", |user| &user.name)
+    }
+
     /// The active alarms.
     pub fn alarms(&self) -> &Alarms {
         &self.alarms
@@ -209,16 +223,20 @@ impl State {
 
     /// One step of physical compaction: examines up to `max_records` records.
     pub fn remove_compacted(&mut self, max_records: usize) -> CompactionStep {
-        self.store.remove_compacted(max_records)
+        self.remove_compacted_into(max_records, drop)
     }
 
     /// The same, and passes each removed record that may have a value to `take`.
     pub(crate) fn remove_compacted_into(
         &mut self,
         max_records: usize,
-        take: impl FnMut(KeyValue),
+        mut take: impl FnMut(KeyValue),
     ) -> CompactionStep {
-        self.store.remove_compacted_into(max_records, take)
+        let (quotas, compact_revision) = (&mut self.quotas, self.store.compact_revision());
+        self.store.remove_compacted_into(max_records, |record| {
+            quotas.forget_version(record.key(), compact_revision);
+            take(record);
+        })
     }
 
     /// Whether the records that the compactions up to `revision` have made dead are removed.
@@ -257,6 +275,7 @@ impl State {
             auth: self.auth.record(),
             alarms: self.alarms.iter().copied().collect(),
             safeguards: self.safeguards().clone(),
+            rules: self.rules(),
             sum: self.stored_sum(),
             chain: self.accumulators.chain,
         }

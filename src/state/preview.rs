@@ -6,7 +6,7 @@
 //!
 //! It serves reads, keep-alives, lease grants and writes of keys. Requests whose response shows a deleted key wait for
 //! the real state, and so do writes with an idempotency key. It also stops at an entry that changes the leader, users,
-//! members or alarms.
+//! members, alarms or rules, and at a put whose quota covers a skipped key.
 
 use bytes::Bytes;
 
@@ -76,6 +76,7 @@ fn parts_of(txn: &TxnRequest) -> usize {
 /// A preview would take as long for this as the state.
 fn cannot_abridge(state: &State, command: &Command) -> bool {
     matches!(command, Command::LeaseTick(tick) if state.v2.is_tick_slow(tick.clock_ms, MANY_KEYS))
+        || matches!(command, Command::Rule(_))
         || state.changes_many_users_or_leases(command)
 }
 
@@ -162,7 +163,9 @@ impl Preview {
             Command::Txn(txn) => {
                 let mut put_keys = Vec::new();
                 self.narrow_txn(txn, &mut resolved.branches.iter(), &mut put_keys, &mut steps)?;
-                if self.skipped[known..].iter().any(|it| put_keys.iter().any(|key| it.range.contains(key))) {
+                if self.skipped[known..].iter().any(|it| put_keys.iter().any(|key| it.range.contains(key)))
+                    || !put_keys.iter().all(|key| self.knows_quotas_of(key))
+                {
                     return None;
                 }
             }
@@ -252,6 +255,7 @@ impl Preview {
             | Command::RaiseLevel(_)
             | Command::RaiseRevision(_)
             | Command::Downgrade(_)
+            | Command::Rule(_)
             | Command::Alarm(_) => false,
         }
     }
@@ -261,6 +265,11 @@ impl Preview {
         // A put with a lease needs the permission for all its keys.
         (is_blind || self.knows_key(&put.key))
             && (!self.state.auth.is_enabled() || self.knows_keys_of(put.lease))
+            && self.knows_quotas_of(&put.key)
+    }
+
+    fn knows_quotas_of(&self, key: &[u8]) -> bool {
+        self.state.quotas.of_key(key).all(|(prefix, _)| self.knows(&KeyRange::of_prefix(prefix)))
     }
 
     fn is_txn_independent(&self, txn: &TxnRequest) -> bool {

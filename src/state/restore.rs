@@ -28,6 +28,9 @@ pub enum RestoreError {
     /// A user or role with this name is repeated or invalid.
     #[error("user or role {0:?} is duplicated or invalid")]
     Auth(String),
+    /// The quota of this prefix, or the limits of this user, are invalid.
+    #[error("the quota or limit of {0:?} is invalid")]
+    Rule(String),
     /// A record names a lease that does not exist.
     #[error(
         "the record at revision {}.{} refers to lease {lease:x}, which does not exist",
@@ -116,6 +119,7 @@ impl State {
         if let Some(error) = unattached {
             return Err(error);
         }
+        state.restore_rules(meta.rules)?;
         let sum = state.sum_without_records().wrapping_add(sum);
         Ok((state, sum))
     }

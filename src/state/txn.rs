@@ -24,6 +24,7 @@ impl State {
             return Err(Error::TooManyOps);
         }
         let may_fail = self.check(request, &mut branches.iter())?;
+        self.require_room_for_txn(request, branches)?;
         let before = may_fail.then(|| self.clone());
         let result = self.run(request, resolved, &mut branches.iter(), write);
         if let (Err(_), Some(before)) = (&result, before) {
@@ -32,6 +33,11 @@ impl State {
             write.clear();
         }
         result
+    }
+
+    /// Whether the operations on `branches` pass their checks.
+    pub(super) fn is_valid_txn(&self, request: &TxnRequest, branches: &[bool]) -> bool {
+        !branches.is_empty() && self.check(request, &mut branches.iter()).is_ok()
     }
 
     /// Checks the operations before any of them runs (etcd:T12). Returns whether one can still fail: a

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::deferred::read_into;
-use super::{Alarms, State, StateMeta};
+use super::{Alarms, Members, State, StateMeta};
 use crate::state::auth::Auth;
 use crate::state::lease::Leases;
 use crate::state::mvcc::{HashKv, Write};
@@ -91,6 +91,11 @@ impl View {
     /// The members, by id.
     pub fn members(&self) -> Vec<Member> {
         self.0.members.iter().cloned().collect()
+    }
+
+    /// The member list.
+    pub(crate) fn member_list(&self) -> &Members {
+        &self.0.members
     }
 
     /// Whether the member was removed.

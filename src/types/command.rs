@@ -2,7 +2,7 @@
 
 use super::{
     AlarmChange, AuthCommand, Caller, CompactionRequest, DeleteRangeRequest, DowngradeStep, LeaseId, Member,
-    MemberChange, PutRequest, Raise, RequestOp, SettingsRecord, TxnRequest,
+    MemberChange, PutRequest, Raise, RequestOp, RuleChange, SettingsRecord, TxnRequest,
 };
 
 /// Space that a put needs besides its key and value (etcd:MA4).
@@ -79,6 +79,8 @@ pub enum Command {
     /// A recovered cluster leaves behind the revisions and tokens that its clients may have. Needs
     /// `limits::SAFEGUARDS_LEVEL`.
     RaiseRevision(Raise),
+    /// A change of a quota or of a user's limits. Needs `limits::SAFEGUARDS_LEVEL`.
+    Rule(Box<RuleChange>),
 }
 
 impl Command {

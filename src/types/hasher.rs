@@ -34,6 +34,9 @@ pub(crate) enum Subject {
     Write = 20,
     Membership = 21,
     Permission = 22,
+    Quota = 23,
+    UserLimits = 24,
+    LeaseOwner = 25,
 }
 
 /// Hashes a sequence of numbers and byte strings.

@@ -32,6 +32,16 @@ impl KeyRange {
         KeyRange { key: key.into(), range_end: range_end.into() }
     }
 
+    /// All keys that begin with `prefix`.
+    pub fn of_prefix(prefix: &[u8]) -> Self {
+        let range_end = match prefix.iter().rposition(|byte| *byte < u8::MAX) {
+            Some(last) => [&prefix[..last], &[prefix[last] + 1]].concat(),
+            None => vec![0],
+        };
+        // No client's key is empty.
+        KeyRange::new(if prefix.is_empty() { vec![0] } else { prefix.to_vec() }, range_end)
+    }
+
     /// Whether the range is a single key (etcd:R2).
     pub fn is_single(&self) -> bool {
         self.range_end.is_empty()
@@ -71,6 +81,18 @@ impl KeyRange {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_range_of_a_prefix_has_exactly_its_keys() {
+        let keys: [&[u8]; 9] = [b"", b"\0", b"a", b"a\0", b"a\xff", b"a\xff\xff", b"b", b"\xff", b"\xff\xff"];
+        for (prefix, key) in keys.iter().flat_map(|prefix| keys[1..].iter().map(move |key| (prefix, key))) {
+            assert_eq!(
+                KeyRange::of_prefix(prefix).contains(key),
+                key.starts_with(prefix),
+                "{prefix:?} {key:?}"
+            );
+        }
+    }
 
     #[test]
     fn a_hull_contains_both_ranges_and_their_first_keys() {

@@ -75,6 +75,10 @@ pub const MAX_BCRYPT_COST: u32 = 31;
 pub const MAX_AUTH_NAME_BYTES: usize = 4096;
 /// Size up to which users and roles may grow in a full store, so that it does not lock its operator out.
 pub const ESSENTIAL_AUTH_BYTES: u64 = 1 << 20;
+/// Maximum number of prefixes with a quota.
+pub const MAX_QUOTAS: usize = 100_000;
+/// Size limit of such a prefix.
+pub const MAX_QUOTA_PREFIX_BYTES: usize = 256;
 /// Default time after which an unused token expires (etcd:A14).
 pub const AUTH_TOKEN_TTL_MS: u64 = 300_000;
 /// Default maximum number of learners (etcd:CL2).

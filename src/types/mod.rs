@@ -26,6 +26,7 @@ mod range_tree;
 mod records;
 mod request;
 mod response;
+mod rules;
 mod safeguards;
 mod settings;
 #[cfg(not(threads))]
@@ -66,6 +67,7 @@ pub use response::{
     DeleteRangeResponse, LeaseGrantResponse, LeaseTickResponse, LeaseTimeToLiveResponse, PutResponse,
     RangeResponse, Response, ResponseOp, TxnResponse,
 };
+pub use rules::{Duty, Quota, RuleChange, Rules, Standing, UNLIMITED, UserLimits};
 pub use safeguards::Safeguards;
 pub use settings::{
     AutoCompaction, BackupEnd, BackupHealth, BackupPolicy, ClusterSettings, KeyId, SettingsRecord,

@@ -39,6 +39,7 @@ fn rest(found: &StateMeta, expected: &StateMeta) -> Option<String> {
         auth,
         alarms,
         safeguards,
+        rules,
         sum: _,
         chain: _,
     } = found;
@@ -65,6 +66,7 @@ fn rest(found: &StateMeta, expected: &StateMeta) -> Option<String> {
         .or_else(|| value("the state machine version", level, &expected.level))
         .or_else(|| value("the downgrade", downgrade, &expected.downgrade))
         .or_else(|| value("the safeguards", safeguards, &expected.safeguards))
+        .or_else(|| value("the quotas and limits", rules, &expected.rules))
         .or_else(|| value("the lease clock", lease_clock, &expected.lease_clock))
         .or_else(|| value("the term of the lease clock", lease_term, &expected.lease_term))
 }

@@ -2,9 +2,11 @@
 //! program to find its cluster in the registry of another one.
 
 mod executor;
+mod guarded;
 mod keys;
 mod operator;
 
+pub(crate) use guarded::{GuardedWrite, Page};
 pub use keys::{FoundKey, KeysClient, KeysError};
 pub(crate) use operator::{CallError, OperatorClient, Token};
 

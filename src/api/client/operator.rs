@@ -6,7 +6,11 @@ use etched_proto::etcdserverpb::{
     AuthenticateRequest, SnapshotRequest, SnapshotResponse, StatusRequest, StatusResponse,
 };
 use etched_proto::etchedpb::insight_client::InsightClient;
-use etched_proto::etchedpb::{ActivityRequest, ActivityResponse, UsageRequest, UsageResponse};
+use etched_proto::etchedpb::tenants_client::TenantsClient;
+use etched_proto::etchedpb::{
+    ActivityRequest, ActivityResponse, Allowance, HistoryRequest, HistoryResponse, ListRequest,
+    SetLimitsRequest, SetQuotaRequest, UsageRequest, UsageResponse,
+};
 use etched_proto::health::HealthCheckRequest;
 use etched_proto::health::health_client::HealthClient;
 use futures_util::{Stream, TryStreamExt};
@@ -23,6 +27,8 @@ pub(crate) enum CallError {
     /// The server is etcd, a proxy, or a release without the method.
     Unimplemented,
     Known(Error),
+    /// The server finds the request wrong, whatever its state.
+    Invalid(String),
     /// The text may come from the server.
     Other(String),
 }
@@ -32,6 +38,7 @@ impl From<Status> for CallError {
         match Error::from_text(status.message()) {
             Some(error) => CallError::Known(error),
             None if status.code() == Code::Unimplemented => CallError::Unimplemented,
+            None if status.code() == Code::InvalidArgument => CallError::Invalid(status.message().to_owned()),
             None => CallError::Other(status.message().to_owned()),
         }
     }
@@ -80,6 +87,26 @@ impl OperatorClient {
         Ok(InsightClient::new(self.channel).activity(request).await?.into_inner())
     }
 
+    pub async fn history(self, request: HistoryRequest) -> Result<HistoryResponse, CallError> {
+        let (request, client) = (self.request(request), InsightClient::new(self.channel));
+        Ok(client.max_decoding_message_size(usize::MAX).history(request).await?.into_inner())
+    }
+
+    pub async fn set_quota(self, request: SetQuotaRequest) -> Result<(), CallError> {
+        let request = self.request(request);
+        Ok(TenantsClient::new(self.channel).set_quota(request).await.map(drop)?)
+    }
+
+    pub async fn set_limits(self, request: SetLimitsRequest) -> Result<(), CallError> {
+        let request = self.request(request);
+        Ok(TenantsClient::new(self.channel).set_limits(request).await.map(drop)?)
+    }
+
+    pub async fn allowances(self) -> Result<Vec<Allowance>, CallError> {
+        let (request, client) = (self.request(ListRequest {}), TenantsClient::new(self.channel));
+        Ok(client.max_decoding_message_size(usize::MAX).list(request).await?.into_inner().allowances)
+    }
+
     pub async fn snapshot(
         self,
     ) -> Result<impl Stream<Item = Result<SnapshotResponse, CallError>> + Unpin, CallError> {
@@ -87,7 +114,7 @@ impl OperatorClient {
         Ok(MaintenanceClient::new(self.channel).snapshot(request).await?.into_inner().err_into())
     }
 
-    fn request<T>(&self, message: T) -> Request<T> {
+    pub(super) fn request<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
         if let Some(token) = &self.token {
             request.metadata_mut().insert("token", token.clone());

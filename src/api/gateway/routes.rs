@@ -60,6 +60,10 @@ pub const ROUTES: &[(&str, &str, &str)] = &[
     ("election/resign", "v3electionpb.Election", "Resign"),
     ("insight/usage", "etchedpb.Insight", "Usage"),
     ("insight/activity", "etchedpb.Insight", "Activity"),
+    ("insight/history", "etchedpb.Insight", "History"),
+    ("tenants/quota", "etchedpb.Tenants", "SetQuota"),
+    ("tenants/limits", "etchedpb.Tenants", "SetLimits"),
+    ("tenants/list", "etchedpb.Tenants", "List"),
 ];
 
 static POOL: LazyLock<Option<DescriptorPool>> = LazyLock::new(|| DescriptorPool::decode(DESCRIPTORS).ok());

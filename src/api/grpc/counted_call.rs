@@ -83,6 +83,8 @@ pub struct CountedBody<R: Runtime> {
     /// `None` if the request is no call of a known method.
     call: Option<CountedCall<R>>,
     messages: MessageCount,
+    /// Runs while its user is ahead of its rate of bytes.
+    pause: Option<Pin<Box<R::Sleep>>>,
 }
 
 impl<R: Runtime> CountedBody<R> {
@@ -91,7 +93,7 @@ impl<R: Runtime> CountedBody<R> {
         if let Some(call) = &mut call {
             call.end(response.headers());
         }
-        response.map(|body| CountedBody { body, call, messages: MessageCount::default() })
+        response.map(|body| CountedBody { body, call, messages: MessageCount::default(), pause: None })
     }
 }
 
@@ -104,12 +106,17 @@ impl<R: Runtime> http_body::Body for CountedBody<R> {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let this = &mut *self;
+        if let Some(pause) = &mut this.pause {
+            ready!(pause.as_mut().poll(cx));
+            this.pause = None;
+        }
         let frame = ready!(Pin::new(&mut this.body).poll_frame(cx));
         if let (Some(Ok(frame)), Some(call)) = (&frame, &mut this.call) {
             if let Some(data) = frame.data_ref() {
                 let (messages, bytes) = this.messages.of(data);
                 call.node().metrics().calls.sent(call.method, messages, bytes);
                 call.request.sent(bytes);
+                this.pause = call.request.pace(bytes).map(|pause| Box::pin(R::sleep_until(R::now() + pause)));
             } else if let Some(trailers) = frame.trailers_ref() {
                 call.end(trailers);
             }

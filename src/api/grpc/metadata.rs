@@ -31,15 +31,17 @@ pub(super) fn optional_header<'a>(headers: &'a HeaderMap, name: &HeaderName) -> 
     headers.keys().any(|key| key == name).then(|| headers.get(name))?
 }
 
-/// Reads a unary request's metadata and authenticates its token, if it has one.
+/// Reads a unary request's metadata, authenticates its token, if it has one, and counts it for its user.
 ///
-/// Errors: InvalidAuthToken (etcd:A5), and those of [`anonymous_context`].
+/// Errors: InvalidAuthToken (etcd:A5), and those of [`anonymous_context`] and [`Node::admit`].
 pub async fn context<R: Runtime>(node: &Node<R>, metadata: &MetadataMap) -> Result<RequestContext, Status> {
     let context = anonymous_context(node, metadata)?;
-    match token(metadata) {
-        None => Ok(context),
-        Some(token) => authenticate(node, context, &token).await,
-    }
+    let context = match token(metadata) {
+        None => context,
+        Some(token) => authenticate(node, context, &token).await?,
+    };
+    node.admit(context).await.map_err(status)?;
+    Ok(context)
 }
 
 /// Like [`context`], for the Lock and Election services. Like in etcd, a refused token has the code Unknown

@@ -14,9 +14,10 @@ pub fn track<R: Runtime>(node: &Node<R>, method: Method) -> Tracked<R> {
         "/etcdserverpb.Watch/Watch" => Kind::Watch,
         "/etcdserverpb.Lease/LeaseKeepAlive" => Kind::Stream,
         "/etchedpb.Insight/Activity" => Kind::Probe,
-        "/v3lockpb.Lock/Lock" | "/v3electionpb.Election/Campaign" | "/etchedpb.Insight/Usage" => {
-            Kind::Waiting
-        }
+        "/v3lockpb.Lock/Lock"
+        | "/v3electionpb.Election/Campaign"
+        | "/etchedpb.Insight/Usage"
+        | "/etchedpb.Insight/History" => Kind::Waiting,
         path if method.is_stream() && path != "/etcdserverpb.KV/RangeStream" => Kind::Waiting,
         _ => Kind::Prompt,
     };

@@ -1,4 +1,4 @@
-//! etchedpb.Insight: what fills the member, and who loads it.
+//! etchedpb.Insight: what fills the member, who loads it, and who has written its keys.
 
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use super::call::Call;
 use crate::api::convert::response_header;
 use crate::api::grpc::status::{status, unknown_method};
 use crate::runtime::Runtime;
+use crate::state::insight::history::Inquiry;
 use crate::state::insight::{Grouping, MAX_WINDOW, pb};
 
 fn checked(grouping: Option<pb::Grouping>) -> Result<Grouping, Status> {
@@ -34,6 +35,14 @@ pub async fn serve<R: Runtime>(call: &Call<'_, R>) -> Result<Response<Body>, Sta
             let (activity, header) =
                 call.node.activity(checked(grouping)?, window, context).await.map_err(status)?;
             call.respond(&pb::ActivityResponse { header: Some(response_header(&header)), ..activity })
+        }
+        "/etchedpb.Insight/History" => {
+            let (request, context): (pb::HistoryRequest, _) = call.open().await?;
+            let inquiry = Inquiry::new(&request).map_err(Status::invalid_argument)?;
+            call.node.note_key(&request.key);
+            let (history, header) =
+                call.node.history(inquiry, request.times_ms, context).await.map_err(status)?;
+            call.respond(&pb::HistoryResponse { header: Some(response_header(&header)), ..history })
         }
         other => Err(unknown_method(other)),
     }

@@ -16,4 +16,5 @@ pub(super) mod monitoring;
 pub(super) mod notes;
 pub(super) mod profile;
 mod snapshot;
+pub(super) mod tenants;
 pub(super) mod watch;

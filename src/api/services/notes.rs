@@ -2,7 +2,7 @@
 //! so that no password or value slips in.
 
 use bytes::Bytes;
-use etched_proto::{etcdserverpb as pb, v3electionpb as election, v3lockpb as lock};
+use etched_proto::{etcdserverpb as pb, etchedpb, v3electionpb as election, v3lockpb as lock};
 use pb::alarm_request::AlarmAction;
 use pb::downgrade_request::DowngradeAction;
 use prost::Message;
@@ -90,6 +90,12 @@ fn cluster_action(method: &str, message: &Bytes) -> Option<Action> {
         "MoveLeader" => read(message, |it: pb::MoveLeaderRequest| {
             ("moved leadership", format!("targetID:{:x}", it.target_id))
         }),
+        "SetQuota" => read(message, |it: etchedpb::SetQuotaRequest| {
+            ("set a quota", format!("prefix:{}", Quoted(it.prefix)))
+        }),
+        "SetLimits" => {
+            read(message, |it: etchedpb::SetLimitsRequest| ("set the limits of a user", name(&it.user)))
+        }
         "Defragment" => Some(("defragmented the data directory", String::new())),
         "Alarm" => read(message, |it: pb::AlarmRequest| {
             let fields = format!("alarm:{} memberID:{:x}", it.alarm().as_str_name(), it.member_id);

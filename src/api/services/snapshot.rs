@@ -18,7 +18,7 @@ use crate::node::api::RequestContext;
 use crate::node::{BackgroundHash, Node, SnapshotStream, StreamStep};
 use crate::runtime::{Runtime, SideJob};
 use crate::types::limits::STORAGE_VERSION;
-use crate::types::{Error, KeyValue};
+use crate::types::{Duty, Error, KeyValue};
 
 pub async fn serve<R: Runtime>(call: &Call<'_, R>) -> Result<Response<Body>, Status> {
     let node = call.node;
@@ -66,7 +66,7 @@ struct Chunks<R: Runtime> {
 impl<R: Runtime> MessageSource for Chunks<R> {
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
         // The client may have lost its permission since the stream began.
-        self.node.permit_admin(self.context).map_err(status)?;
+        self.node.permit_duty(self.context, Duty::Snapshot).map_err(status)?;
         self.hash
             .poll_ready(cx)
             .map_err(|error| Status::internal(format!("hashing the snapshot failed: {error}")))

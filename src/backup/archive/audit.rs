@@ -6,9 +6,10 @@ use super::cluster_id::histories_of;
 use super::names::{History, Section};
 use super::objects::Archive;
 use super::pace::{Failure, Unpaced};
-use super::replay::Goal;
+use super::replay::{Goal, Replay};
 use super::restore::no_backup;
 use super::values::RESIDENT_BYTES;
+use super::writes::WriteList;
 use crate::store::codec::log::piece::Mark;
 
 /// The result for one history.
@@ -48,15 +49,13 @@ pub(crate) async fn audit(archive: &Archive, cluster_id: Option<u64>) -> Result<
 
 /// `None` if the history has no complete base.
 async fn audit_history(archive: &Archive, history: History) -> Result<Option<Audit>, Failure> {
-    let (sections, mut bases) = (archive.sections(history).await?, Vec::new());
-    for (at, section) in sections.iter().enumerate() {
-        bases.extend(archive.has_base(history, *section).await?.then_some(at));
-    }
+    let sections = archive.sections(history).await?;
+    let bases = complete_bases(archive, history, &sections).await?;
     let Some(first) = bases.first().map(|at| sections[*at].revision) else { return Ok(None) };
     let mut audit = Audit { history, revisions: (first, first), problems: Vec::new() };
     for (at, base) in bases.iter().copied().enumerate() {
-        match replay_section(archive, history, &sections, base, bases.get(at + 1).copied()).await {
-            Ok(revision) => audit.revisions.1 = revision,
+        match replay_section(archive, history, &sections, (base, bases.get(at + 1).copied()), None).await {
+            Ok(replay) => audit.revisions.1 = replay.result().0.revision(),
             Err(Failure::Damaged(problem) | Failure::Mismatch(problem)) => {
                 audit.problems.push(format!("from revision {} on: {problem}", sections[base].revision));
             }
@@ -66,24 +65,38 @@ async fn audit_history(archive: &Archive, history: History) -> Result<Option<Aud
     Ok(Some(audit))
 }
 
-/// Replays from the base of `sections[base]` to that of `sections[next]`, or to the end. Returns the last revision.
-async fn replay_section(
+/// The indexes of the `sections` that have a whole base.
+pub(super) async fn complete_bases(
     archive: &Archive,
     history: History,
     sections: &[Section],
-    base: usize,
-    next: Option<usize>,
-) -> Result<i64, Failure> {
+) -> Result<Vec<usize>, Failure> {
+    let mut bases = Vec::new();
+    for (at, section) in sections.iter().enumerate() {
+        bases.extend(archive.has_base(history, *section).await?.then_some(at));
+    }
+    Ok(bases)
+}
+
+/// Replays from the base of `sections[base]` to that of `sections[next]`, or to the end.
+pub(super) async fn replay_section(
+    archive: &Archive,
+    history: History,
+    sections: &[Section],
+    (base, next): (usize, Option<usize>),
+    writes: Option<WriteList>,
+) -> Result<Replay, Failure> {
     let goal = next.map_or(Goal::End, |next| Goal::Entry(sections[next].index));
-    let replay = read_base(archive, history, sections[base], goal, RESIDENT_BYTES, &Unpaced).await?;
+    let mut replay = read_base(archive, history, sections[base], goal, RESIDENT_BYTES, &Unpaced).await?;
+    replay.writes = writes;
     // A deposed leader may have left a part of this log in the sections that follow.
     let near = next.map_or(sections, |next| &sections[..sections.len().min(next + 2)]);
     let (chain, hole) = find_log(archive, history, near, base, replay.next()).await?;
-    let replay = replay.apply_log(archive, history, chain, &Unpaced).await?;
+    let mut replay = replay.apply_log(archive, history, chain, &Unpaced).await?;
     let (state, _) = replay.result();
     let Some(next) = next.map(|next| sections[next]) else {
         replay.confirm()?;
-        return hole.map_or(Ok(state.revision()), |hole| Err(replay.missing(hole - 1)));
+        return hole.map(|hole| replay.missing(hole - 1)).map_or(Ok(replay), Err);
     };
     if !replay.is_reached() {
         return Err(replay.missing(hole.map_or(next.index, |hole| next.index.min(hole - 1))));
@@ -95,5 +108,6 @@ async fn replay_section(
             "the log does not lead to the base snapshot at revision {revision}"
         )));
     }
-    Ok(state.revision())
+    replay.writes.iter_mut().for_each(|writes| writes.date(next.time_ms));
+    Ok(replay)
 }

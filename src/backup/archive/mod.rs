@@ -9,6 +9,7 @@
 //! - [`Archive`]: reads and writes objects, encrypted if there is a key.
 //! - [`restore`]: the state at a revision or a time.
 //! - `lineage`, `verify`: whether a backup is a member's own, and whether it restores. `audit` replays all of it.
+//! - [`past_writes`]: who has written a range of keys.
 
 mod audit;
 mod base;
@@ -21,6 +22,7 @@ mod names;
 mod object_store;
 mod objects;
 mod pace;
+mod past_writes;
 mod replay;
 mod restore;
 mod status;
@@ -29,6 +31,7 @@ mod tests;
 mod timeline;
 mod values;
 mod verify;
+mod writes;
 
 pub(crate) use audit::{Audit, audit};
 pub use directory::Directory;
@@ -39,6 +42,7 @@ pub use object_store::ObjectStore;
 pub use objects::{Archive, End};
 pub(crate) use objects::{MAX_OBJECT_BYTES, Seal, is_id_of};
 pub(crate) use pace::{Failure, Pace, Step};
+pub(crate) use past_writes::past_writes;
 pub use replay::Target;
 #[cfg(test)]
 pub(crate) use restore::Restored;

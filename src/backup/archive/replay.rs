@@ -13,6 +13,7 @@ use super::objects::Archive;
 use super::pace::{Failure, Pace, Step};
 use super::timeline::time;
 use super::values::ArchivedValues;
+use super::writes::WriteList;
 use crate::state::{Logged, State};
 use crate::store::codec::log::piece::{LogPiece, Mark};
 use crate::store::codec::logged_in;
@@ -68,6 +69,8 @@ pub(super) struct Replay {
     found: Option<Found>,
     is_done: bool,
     pub values: ArchivedValues,
+    /// Gets every command, if there is one.
+    pub writes: Option<WriteList>,
     /// Records whose values are in memory for the next entry.
     filled: Vec<KeyValue>,
 }
@@ -84,6 +87,7 @@ impl Replay {
             found: None,
             is_done: false,
             values,
+            writes: None,
             filled: Vec::new(),
         };
         replay.note_goal();
@@ -181,6 +185,7 @@ impl Replay {
             }
             if let Some(mark) = marks.next_if(|mark| mark.index == entry.position.index) {
                 (self.confirmed, self.mark) = (self.check(mark), *mark);
+                self.writes.iter_mut().for_each(|writes| writes.date(mark.time_ms));
                 self.is_done |= self.found.is_some() && self.confirm().is_ok();
             }
             self.note_goal();
@@ -235,6 +240,7 @@ impl Replay {
         };
         let applied = self.state.apply_resolved(envelope, &resolved);
         self.state.take_touched_leases();
+        self.writes.iter_mut().for_each(|writes| writes.add(&self.state, envelope, &applied));
         self.values.release_written(&envelope.command, &applied.events);
         self.filled.drain(..).for_each(|record| record.evict());
         Ok(())

@@ -210,7 +210,10 @@ async fn check_origin(
 }
 
 /// The histories of the only cluster, or of the chosen one.
-async fn choose_cluster(archive: &Archive, cluster_id: Option<u64>) -> Result<Vec<History>, String> {
+pub(super) async fn choose_cluster(
+    archive: &Archive,
+    cluster_id: Option<u64>,
+) -> Result<Vec<History>, String> {
     let mut histories = archive.histories().await.map_err(failed)?;
     let mut clusters: Vec<u64> = histories.iter().map(|history| history.cluster_id).collect();
     clusters.dedup();

@@ -36,7 +36,7 @@ struct Timeline {
 }
 
 pub(super) fn time(time_ms: i64) -> WallTime {
-    WallTime(i128::from(time_ms) * 1_000_000)
+    WallTime::from_milliseconds(time_ms)
 }
 
 /// The last state at or before `time_ms`, and whether readings on both sides of that time were overruled to find it.

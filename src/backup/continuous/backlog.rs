@@ -51,8 +51,7 @@ struct Sample {
 }
 
 fn mark<R: Runtime>(index: u64, view: &View) -> Mark {
-    let time_ms = i64::try_from(R::wall_time().0 / 1_000_000).unwrap_or(i64::MAX);
-    Mark { index, time_ms, revision: view.revision(), digest: view.digest() }
+    Mark { index, time_ms: R::wall_time().milliseconds(), revision: view.revision(), digest: view.digest() }
 }
 
 impl State {

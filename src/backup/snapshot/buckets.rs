@@ -28,6 +28,8 @@ pub(crate) const STORAGE_VERSION: &str = "storageVersion";
 /// Revision of the last compaction, and of the last one whose records are all removed.
 pub(crate) const SCHEDULED_COMPACTION: &str = "scheduledCompactRev";
 pub(crate) const FINISHED_COMPACTION: &str = "finishedCompactRev";
+/// Quotas and limits, in one record of the same name. etcd ignores this bucket.
+pub(crate) const RULES: &str = "rules";
 /// The chunks of the v2 store by number. etcd ignores this bucket.
 pub(crate) const V2: &str = "v2";
 

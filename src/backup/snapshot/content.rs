@@ -12,11 +12,12 @@ use super::{auth, buckets, record};
 use crate::backup::bbolt::{Bucket, FileError, Reader, Source};
 use crate::state::v2;
 use crate::state::{RestoreError, State, StateMeta, View};
+use crate::store::codec::rules;
 use crate::store::codec::v2::Assembler;
-use crate::types::limits::LEASE_GRACE_MS;
+use crate::types::limits::{LEASE_GRACE_MS, SAFEGUARDS_LEVEL};
 use crate::types::{
     AuthRecord, ByKey, KeyValue, KeyValueFields, LeaseId, LeaseRecord, Member, Place, Reads, RetryRecord,
-    Revision, ValueFile,
+    Revision, Rules, ValueFile,
 };
 
 /// Leaves space for all changes to come.
@@ -35,6 +36,8 @@ pub struct Content {
     pub leases: Vec<LeaseRecord>,
     /// Users and roles.
     pub auth: AuthRecord,
+    /// Quotas and limits.
+    pub rules: Rules,
     /// The last numbered write of each client. A snapshot file has none.
     pub retries: Vec<RetryRecord>,
     /// In revision order. Compacted records may be among them.
@@ -75,15 +78,13 @@ impl Content {
             history.add(key, value, values.clone().zip(offset).map(|(file, offset)| Place { file, offset }))
         })?;
         let (content, originals) = history.finish(&leases)?;
-        Ok((
-            Content { applied_index: file.applied_index()?, leases, auth: file.auth()?, ..content },
-            originals,
-        ))
+        let (applied_index, auth) = (file.applied_index()?, file.auth()?);
+        Ok((Content { applied_index, leases, rules: file.rules(&auth)?, auth, ..content }, originals))
     }
 
     /// What a new cluster takes from a state.
     pub fn of(view: &View) -> Content {
-        let StateMeta { revision, compact_revision, lease_clock, auth, retries, .. } = view.meta();
+        let StateMeta { revision, compact_revision, lease_clock, auth, rules, retries, .. } = view.meta();
         // The lease clock of the new cluster begins at 0, where no deadline may be.
         let remaining = |deadline: u64| deadline.saturating_sub(lease_clock).max(1);
         let lease = |lease: LeaseRecord| LeaseRecord {
@@ -96,6 +97,7 @@ impl Content {
             applied_index: 0,
             leases: view.lease_records().map(lease).collect(),
             auth,
+            rules,
             retries,
             records: view.records().collect(),
         }
@@ -108,9 +110,10 @@ impl Content {
 
     /// The same, with all that the data lacks from `meta`.
     pub(crate) fn into_state_with(self, meta: StateMeta) -> Result<State, RestoreError> {
-        let Content { revision, compact_revision, leases, auth, retries, records, .. } = self;
+        let Content { revision, compact_revision, leases, auth, rules, retries, records, .. } = self;
+        let level = if rules == Rules::default() { meta.level } else { meta.level.max(SAFEGUARDS_LEVEL) };
         State::import(
-            StateMeta { revision, compact_revision, auth, retries, ..meta },
+            StateMeta { revision, compact_revision, level, auth, rules, retries, ..meta },
             leases,
             records.into_iter(),
         )
@@ -228,6 +231,17 @@ impl<'s, S: Source + ?Sized> File<'s, S> {
         })?;
         leases.sort_by_key(|lease| lease.id);
         Ok(leases)
+    }
+
+    /// etcd keeps the bucket if it restores a snapshot, and may then delete users.
+    fn rules(&self, auth: &AuthRecord) -> Result<Rules, FileError> {
+        let mut found = Rules::default();
+        self.for_each(buckets::RULES, |_, value| {
+            found = rules::decode(value).map_err(|error| FileError::Damaged(error.to_string()))?;
+            Ok(())
+        })?;
+        found.users.retain(|(name, _)| auth.users.binary_search_by(|user| user.name.cmp(name)).is_ok());
+        Ok(found)
     }
 
     fn auth(&self) -> Result<AuthRecord, FileError> {

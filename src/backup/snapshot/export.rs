@@ -13,7 +13,7 @@ use super::{auth, members, record};
 use crate::backup::bbolt::Writer;
 use crate::state::View;
 use crate::state::lease::{Lease, Leases};
-use crate::store::codec::v2;
+use crate::store::codec::{rules, v2};
 use crate::types::limits::STORAGE_VERSION;
 use crate::types::{Alarm, KeyValue, LeaseId, Revision};
 
@@ -90,15 +90,17 @@ impl Export {
         ];
         let v2 = (!view.v2().is_unused())
             .then(|| (buckets::V2, Part::V2(Box::new((0..).zip(v2::chunks(&v2_of(&view)))))));
-        let buckets = buckets.into_iter().chain(v2).collect();
+        let rules = Some(rules::encode(&meta.rules)).filter(|encoded| !encoded.is_empty());
+        let rules = rules.map(|encoded| (buckets::RULES, small(vec![(buckets::RULES.into(), encoded)])));
+        let buckets = buckets.into_iter().chain(rules).chain(v2).collect();
         Export { view, buckets, has_remaining_ttls: true, supplied: None }
     }
 
     /// Leaves out the versions, so that the file is one of etcd 3.5, which later ones upgrade. Also the alarms, which
     /// etcd would never end, and the remaining TTLs: by default etcd renews a lease that has one to no more than that.
-    /// And the v2 store, which etcd would keep without serving it.
+    /// And the rules and the v2 store, which etcd would keep without using them.
     pub fn portable(mut self) -> Export {
-        self.buckets.retain(|(name, _)| *name != buckets::V2);
+        self.buckets.retain(|(name, _)| ![buckets::RULES, buckets::V2].contains(name));
         for (name, part) in &mut self.buckets {
             if let Part::Small(records) = part {
                 let is_left_out = |key: &[u8]| match *name {

@@ -18,6 +18,19 @@ const AT: &str = "at";
 /// Opens the backup that the arguments name.
 pub(super) fn open<H: UtilHost>(host: &H, given: &Given, usage: &str) -> Result<Archive, String> {
     let [url] = &given.paths[..] else { return Err(format!("specify one URL: {usage}")) };
+    open_url(host, given, url)
+}
+
+/// Opens the backup that `--backup` names.
+pub(super) fn named_by_flag(host: &impl UtilHost, given: &Given) -> Result<Option<Archive>, String> {
+    match (given.text("backup"), [KEY_FILE, CLUSTER_ID].into_iter().find(|name| given.text(name).is_some())) {
+        (Some(url), _) => open_url(host, given, url).map(Some),
+        (None, Some(name)) => Err(format!("--{name} needs --backup")),
+        (None, None) => Ok(None),
+    }
+}
+
+fn open_url<H: UtilHost>(host: &H, given: &Given, url: &str) -> Result<Archive, String> {
     let url = BackupUrl::parse(url)
         .map_err(|forms| format!("the URL must be {forms}, not {:?}", without_secrets(url)))?;
     if let BackupUrl::Directory(path) = &url
@@ -100,12 +113,9 @@ pub(super) async fn run_restore(host: &impl UtilHost, mut given: Given) -> Resul
 }
 
 /// A revision or a time.
-fn target(text: &str) -> Result<Target, String> {
+pub(super) fn target(text: &str) -> Result<Target, String> {
     let revision = text.parse().ok().filter(|revision| *revision > 0).map(Target::Revision);
-    let time = || {
-        let WallTime(nanos) = WallTime::parse(text)?;
-        i64::try_from(nanos.div_euclid(1_000_000)).ok().map(Target::Time)
-    };
+    let time = || WallTime::parse(text).map(|time| Target::Time(time.milliseconds()));
     revision.or_else(time).ok_or_else(|| {
         format!("--{AT} must be a revision, or a time such as 2026-01-31T12:00:00Z, not {text:?}")
     })

@@ -10,6 +10,7 @@ use crate::config::flags::switch;
 use crate::runtime::sync::Mutex;
 use crate::runtime::{Runtime, lock, timeout};
 use crate::state::insight::Escaped;
+use crate::state::insight::pb::MemberState;
 use crate::transport::tls::{CertificateFiles, FileFlag, SecureNet, TlsSettings};
 use crate::types::{Error, Url};
 
@@ -140,19 +141,32 @@ impl<R: Runtime> Client<R> {
     }
 }
 
+/// The URL at which to ask `member` besides the given `endpoints`.
+pub(super) fn advertised_url(member: &MemberState, endpoints: &[String]) -> Option<String> {
+    // Credentials that were meant for TLS must not travel without it.
+    let needs_tls = endpoints.iter().any(|url| Url::of_address(url).has_tls());
+    let urls = member.client_urls.iter().filter_map(|url| Url::parse(url));
+    let is_local = |url: &Url<'_>| {
+        url.is_unix || url.host() == "localhost" || url.ip().is_some_and(|ip| ip.is_loopback())
+    };
+    let usable = urls.filter(|url| url.has_tls() || !needs_tls);
+    usable.min_by_key(|url| (url.has_tls(), is_local(url))).map(|url| url.to_string())
+}
+
 /// One printable line with the remedy.
 pub(super) fn explain(url: &str, error: &CallError) -> String {
     let problem = match error {
         CallError::Unimplemented => {
-            "this is etcd, a proxy, or Etched before 0.1.4; connect to a newer member".to_owned()
+            "this is etcd, a proxy, or an Etched that lacks this command; connect to a newer member"
+                .to_owned()
         }
         CallError::Known(error @ (Error::UserEmpty | Error::UserNotFound | Error::PermissionDenied)) => {
             format!(
-                "{error}; this command shows key names, so pass --user or --cert for a user with the role root"
+                "{error}; pass --user or --cert for a user with the role root, or with the permission that the command's help names"
             )
         }
         CallError::Known(error @ Error::TooManyRequests) => {
-            format!("{error}; wait for others who run this command")
+            format!("{error}; wait for others who run this command, or for the user's limits")
         }
         CallError::Known(Error::NotForLearner) => {
             "a learner accepts no login; add a voter to --endpoints".to_owned()
@@ -161,7 +175,7 @@ pub(super) fn explain(url: &str, error: &CallError) -> String {
             format!("{error}; a login with a password needs a quorum, but --cert does not")
         }
         CallError::Known(error) => error.to_string(),
-        CallError::Other(text) => text.clone(),
+        CallError::Invalid(text) | CallError::Other(text) => text.clone(),
     };
     Escaped(format!("{url}: {problem}").as_bytes()).to_string()
 }

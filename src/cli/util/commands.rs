@@ -4,6 +4,12 @@
 pub(super) enum Action {
     Du,
     Top,
+    History,
+    Undo,
+    QuotaSet,
+    QuotaList,
+    LimitSet,
+    LimitList,
     SnapshotStatus,
     SnapshotRestore,
     BackupStatus,
@@ -67,7 +73,7 @@ pub(super) const CLIENT: &[Flag] = &[
     value("cacert", "FILE", "CAs that verify the members' certificates"),
     value("cert", "FILE", "Client certificate"),
     value("key", "FILE", "Private key of the client certificate"),
-    value("user", "NAME[:PASSWORD]", "User with the role root; a missing password is prompted for"),
+    value("user", "NAME[:PASSWORD]", "User to log in as; a missing password is prompted for"),
     value("password", "PASSWORD", "Password of --user"),
     value("auth-jwt-token", "TOKEN", "Token to use instead of --user"),
     switch("insecure-skip-tls-verify", "Do not verify the members' certificates"),
@@ -76,7 +82,7 @@ pub(super) const CLIENT: &[Flag] = &[
     value("discovery-srv-name", "NAME", "Suffix of the service name in those records"),
     switch("insecure-discovery", "Only true, the default, is supported"),
     value("dial-timeout", "DURATION", "Time limit for a connection (default 2s)"),
-    value("command-timeout", "DURATION", "Time limit for a response (default 1m for du, otherwise 5s)"),
+    value("command-timeout", "DURATION", "Time limit for a response (default 5s to 1m, by command)"),
     switch("debug", "Ignored"),
     value("keepalive-time", "DURATION", "Ignored"),
     value("keepalive-timeout", "DURATION", "Ignored"),
@@ -108,6 +114,11 @@ const BACKUP_KEY: &[Flag] =
 const BACKUP_CLUSTER: &[Flag] =
     &[value("cluster-id", "ID", "The cluster, in hexadecimal, if the backup has several")];
 
+const BACKUP: &[Flag] = &[value("backup", "URL", "A continuous backup, as in --backup-url")];
+
+const PREFIX: &[Flag] =
+    &[value("prefix", "PREFIX", r"All keys that begin with this, instead of KEY; \xNN stands for a byte")];
+
 const DISCARD_V2: &[Flag] = &[switch("discard-v2", "Leave the data of the v2 API behind")];
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -118,7 +129,8 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "Show what fills the store, by prefix",
         details: "Reads a running member, a data directory or a snapshot file, of Etched or of etcd. \
                   Without an operand, it uses --endpoints. A running etcd sends a whole snapshot, which \
-                  needs space in TMPDIR. Flags that etcdctl has are also read from its ETCDCTL_ variables.",
+                  needs space in TMPDIR. A member needs the role etched:inspect, or permission to read --prefix. \
+                  Flags that etcdctl has are also read from its ETCDCTL_ variables.",
         example: "--endpoints=http://127.0.0.1:2379 --prefix=/registry/ --depth=1",
         flag_groups: &[GROUPING, CLIENT],
     },
@@ -129,7 +141,7 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "Show the members, and the load by client and by prefix",
         details: "In a terminal, the keys r, e, i, o, k and w sort by a column, + and - change the depth, \
                   p pauses, and q quits. With --count, with JSON or without a terminal, it prints samples \
-                  instead. Flags that etcdctl has are also read from its ETCDCTL_ variables.",
+                  instead. It needs the role etched:inspect. Flags that etcdctl has are also read from its ETCDCTL_ variables.",
         example: "--endpoints=http://127.0.0.1:2379 --sort=out",
         flag_groups: &[
             &[
@@ -141,6 +153,112 @@ pub(super) const COMMANDS: &[Command] = &[
             GROUPING,
             CLIENT,
         ],
+    },
+    Command {
+        action: Action::History,
+        name: "history",
+        operands: "[KEY]",
+        summary: "Show who has changed a key or a prefix, and when",
+        details: "Lists one row for each revision. It needs permission to read the keys. Revisions that are compacted \
+                  come from --backup; without --endpoints, all do. A POINT is a revision, a time such as \
+                  2026-01-31T12:00:00Z, or an age such as 30m.",
+        example: "--prefix=/registry/secrets/ --since=30m --deletes",
+        flag_groups: &[
+            PREFIX,
+            &[
+                value("since", "POINT", "Leave out earlier writes"),
+                value("until", "POINT", "Leave out later writes"),
+                switch("deletes", "List only revisions that have deleted a key"),
+                value("limit", "N", "List the newest N rows (default 100, at most 10000)"),
+            ],
+            BACKUP,
+            BACKUP_KEY,
+            BACKUP_CLUSTER,
+            CLIENT,
+        ],
+    },
+    Command {
+        action: Action::Undo,
+        name: "undo",
+        operands: "[KEY]",
+        summary: "Return a key or a prefix to an earlier state",
+        details: "Shows what would change, and writes it with --yes. It reads the cluster's history, or else only \
+                  --backup, and needs permission to read and write the keys. The same command resumes after an \
+                  interruption. A POINT is a revision, a time such as 2026-01-31T12:00:00Z, or an age such as 30m.",
+        example: "--prefix=/registry/secrets/ --revert=802 --yes",
+        flag_groups: &[
+            PREFIX,
+            &[
+                value("at", "POINT", "The state to return to"),
+                value("revert", "FIRST[-LAST]", "Take back only what these revisions have changed"),
+                switch("yes", "Write the changes"),
+                switch("overwrite", "Also set back or remove keys that were written since"),
+                switch("without-lease", "Restore keys whose lease is gone, without a lease"),
+                value("to-prefix", "PREFIX", "Write to this prefix, or key, instead"),
+                value("to-endpoints", "URLS", "Write to this cluster instead, which may be etcd"),
+                value("to-user", "NAME[:PASSWORD]", "As --user, for that cluster"),
+                value("to-cacert", "FILE", "As --cacert, for that cluster"),
+                value("to-cert", "FILE", "As --cert, for that cluster"),
+                value("to-key", "FILE", "As --key, for that cluster"),
+            ],
+            BACKUP,
+            BACKUP_KEY,
+            BACKUP_CLUSTER,
+            CLIENT,
+        ],
+    },
+    Command {
+        action: Action::QuotaSet,
+        name: "quota set",
+        operands: "PREFIX",
+        summary: "Limit the bytes or keys under a prefix",
+        details: "Needs the role root. A quota that is not named stays as it is, and the value none removes one.",
+        example: "/tenants/a/ --bytes=500MB --keys=100000",
+        flag_groups: &[
+            &[
+                value("bytes", "SIZE", "Live keys and their history, as du counts them"),
+                value("keys", "N", "Live keys"),
+            ],
+            CLIENT,
+        ],
+    },
+    Command {
+        action: Action::QuotaList,
+        name: "quota list",
+        operands: "",
+        summary: "Show the quotas and their use",
+        details: "Without the role etched:inspect, it shows those of the prefixes that the user may read.",
+        example: "-w json",
+        flag_groups: &[CLIENT],
+    },
+    Command {
+        action: Action::LimitSet,
+        name: "limit set",
+        operands: "USER",
+        summary: "Limit or suspend a user",
+        details: "Needs the role root. A limit that is not named stays as it is, and the value none removes one. \
+                  Limits apply while authentication is enabled.",
+        example: "alice --requests=200 --bytes=2MB --leases=5000 --watchers=2000",
+        flag_groups: &[
+            &[
+                value("requests", "N", "Requests per second on each member"),
+                value("bytes", "SIZE", "Bytes per second on each member, in both directions"),
+                value("leases", "N", "Leases in the cluster"),
+                value("watchers", "N", "Watchers on each member"),
+                value("access", "ACCESS", "full, read-only or suspended"),
+            ],
+            CLIENT,
+        ],
+    },
+    Command {
+        action: Action::LimitList,
+        name: "limit list",
+        operands: "",
+        summary: "Show the limits of users and their use",
+        details: "Rates and watchers are those of the member that responds. Without the role etched:inspect, it \
+                  shows only the user's own limits.",
+        example: "-w json",
+        flag_groups: &[CLIENT],
     },
     Command {
         action: Action::SnapshotStatus,

@@ -1,5 +1,6 @@
 //! `etched util`: the operator's commands, which `commands` lists.
 
+mod allowances;
 mod backup;
 mod backup_check;
 mod checkpoint;
@@ -12,15 +13,18 @@ mod export;
 mod first_member;
 mod flags;
 mod host;
+mod link;
 mod log;
 mod migrate;
 mod migrated_members;
 mod new_directory;
 mod parser;
+mod past;
 mod preflight;
 mod recover;
 mod report;
 mod restore;
+mod rules;
 mod status;
 mod survivors;
 #[cfg(test)]
@@ -143,6 +147,11 @@ async fn execute<W: Write>(
         Action::LogDump => return log::dump(host, Path::new(&given.paths[0]), lines),
         Action::CheckpointDump => return checkpoint::dump(host, Path::new(&given.paths[0]), lines),
         Action::Top => return top::run(host, given, &mut lines.out).await,
+        Action::Undo => return Box::pin(past::undo::run(host, given, &mut lines.out)).await,
+        Action::History => Box::pin(past::history::run(host, given)).await,
+        Action::QuotaSet => rules::set_quota(host, given).await,
+        Action::LimitSet => rules::set_limits(host, given).await,
+        Action::QuotaList | Action::LimitList => rules::list(host, given, action == Action::LimitList).await,
         Action::Du => du::run(host, given).await,
         Action::Recover => recover::run(host, given).await,
         Action::SnapshotStatus => status::run(host, given),

@@ -13,7 +13,7 @@ const HELP: [&str; 3] = ["--help", "-help", "-h"];
 const SHORT_NAMES: [(&str, char); 2] = [("write-out", 'w'), ("discovery-srv", 'd')];
 const HELP_COLUMNS: usize = 80;
 /// The last value of a repeated flag counts, as in Go, except for those that decide which data or revisions survive.
-const UNREPEATABLE: [&str; 3] = ["at", "bump-revision", "cluster-id"];
+const UNREPEATABLE: [&str; 4] = ["at", "bump-revision", "cluster-id", "revert"];
 /// An empty value of these is more likely an unset shell variable than a wish for the default.
 const NEVER_EMPTY: [&str; 2] = ["data-dir", "output"];
 

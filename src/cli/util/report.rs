@@ -1,21 +1,25 @@
-//! What `du` and `top` share: the flags that shape their reports, and tables.
+//! What the commands that report on a cluster share: the flags that shape their reports, and tables.
 
+use bytes::Bytes;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 use super::flags::Given;
 use crate::state::insight::{Escaped, Grouping, pb, unescaped};
+
+/// The bytes of a key or prefix on the command line, which `what` names.
+pub(super) fn key_bytes(what: &str, text: &str) -> Result<Bytes, String> {
+    match text.contains(char::REPLACEMENT_CHARACTER) {
+        true => Err(format!(r"{what} is not UTF-8; write such bytes as \xNN")),
+        false => Ok(unescaped(text).into()),
+    }
+}
 
 /// The grouping as it is sent, and as a member will read it.
 pub(super) fn grouping(given: &Given) -> Result<(pb::Grouping, Grouping), String> {
     let number = |name| {
         given.parsed::<std::num::NonZeroU32>(name, "a positive integer").map(|it| it.map_or(0, u32::from))
     };
-    let bytes = |name| match given.text(name).unwrap_or_default() {
-        text if text.contains(char::REPLACEMENT_CHARACTER) => {
-            Err(format!(r"--{name} is not UTF-8; write such bytes as \xNN"))
-        }
-        text => Ok(unescaped(text).into()),
-    };
+    let bytes = |name| key_bytes(&format!("--{name}"), given.text(name).unwrap_or_default());
     let sent = pb::Grouping {
         prefix: bytes("prefix")?,
         depth: number("depth")?,

@@ -181,6 +181,13 @@ impl<R: Runtime> Logins<R> {
             if !self.has_tokens {
                 return Err(Error::AuthFailed);
             }
+            // Only now, or a stranger could use up the user's rate.
+            state
+                .admit(RequestContext {
+                    login: Some(Login { user: user.id, since: auth_revision }),
+                    ..context
+                })
+                .await?;
             if let Some(jwt) = &self.jwt {
                 let token = jwt.sign(&Claims { user: name, auth_revision }).ok_or(Error::TokenNotSigned)?;
                 return Ok((token, view.revision()));

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use super::Node;
 use super::api::{Header, RequestContext};
 use crate::runtime::Runtime;
-use crate::types::{Command, Error, Login};
+use crate::types::{Command, Duty, Error, Login};
 
 /// A new password as the client sent it (etcd:A18).
 pub enum Password {
@@ -63,6 +63,12 @@ impl<R: Runtime> Node<R> {
     pub fn permit_admin(&self, context: RequestContext) -> Result<(), Error> {
         let view = self.view();
         view.auth().permit_admin(view.user_of(context.login)?)
+    }
+
+    /// The same for the role root or that of `duty`.
+    pub fn permit_duty(&self, context: RequestContext, duty: Duty) -> Result<(), Error> {
+        let view = self.view();
+        view.auth().permit_duty(view.user_of(context.login)?, duty)
     }
 
     /// Checks that there is a user, whatever its roles. Errors: UserEmpty, InvalidAuthToken.

@@ -4,15 +4,15 @@ use crate::backup::snapshot::{Origin, SnapshotStream};
 use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::runtime::{Runtime, SideJob};
-use crate::types::Error;
+use crate::types::{Duty, Error};
 
 impl<R: Runtime> Node<R> {
-    /// Maintenance.Snapshot, for root. The file has every write that was acknowledged before the call, so it needs a
+    /// Maintenance.Snapshot. The file has every write that was acknowledged before the call, so it needs a
     /// quorum. Later writes do not change it, and it does not delay them.
     ///
-    /// Errors: TooManyRequests, Stopped; as those of [`Node::permit_admin`] and of a linearizable read.
+    /// Errors: TooManyRequests, Stopped; as those of [`Node::permit_duty`] and of a linearizable read.
     pub async fn snapshot(&self, context: RequestContext) -> Result<SnapshotStream, Error> {
-        self.permit_admin(context)?;
+        self.permit_duty(context, Duty::Snapshot)?;
         self.read_barrier(context).await?;
         let status = self.inner.consensus.status();
         let applied_index = status.applied_index.map_or(0, |index| index + 1);

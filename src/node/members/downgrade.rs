@@ -56,6 +56,12 @@ impl<R: Runtime> Node<R> {
         self.permit_admin(context)?;
         let target = ClusterVersion::parse(version).ok_or(Error::WrongDowngradeFormat)?;
         let view = self.read_barrier(context).await?;
+        if view.has_rules() {
+            tracing::warn!(
+                "a downgrade would drop the quotas and limits; remove them first (docs/operate/tenants.md)"
+            );
+            return Err(Error::InvalidDowngradeTarget);
+        }
         if ClusterVersion::PRESENT.previous() != Some(target) && !mutant!(AnyDowngradeTarget) {
             return Err(Error::InvalidDowngradeTarget);
         }

@@ -174,6 +174,7 @@ impl<R: Runtime> Node<R> {
         {
             R::sleep(READY_POLL).await;
         }
+        self.inner.journal.has_caught_up();
         level::await_raise(self).await;
         self.note_etcd_cluster_id();
         if self.inner.config.checks_data_first {

@@ -39,6 +39,9 @@ pub struct Metrics {
     /// Linearizable reads that a new leader has interrupted, and others that got no read index in time.
     pub(super) failed_read_indexes: Counter,
     pub(super) late_read_indexes: Counter,
+    /// Requests that were refused before the log, for a limit of their user or for a quota.
+    pub(super) limit_refusals: Counter,
+    pub(super) quota_refusals: Counter,
     /// Events sent to watchers.
     pub(super) sent_events: Counter,
     /// Seconds that a hash of the history takes.
@@ -67,6 +70,8 @@ impl Metrics {
             failed_proposals: Counter::default(),
             failed_read_indexes: Counter::default(),
             late_read_indexes: Counter::default(),
+            limit_refusals: Counter::default(),
+            quota_refusals: Counter::default(),
             sent_events: Counter::default(),
             hash_seconds: Histogram::doubling(0.01, 15),
             full_hash_seconds: Histogram::doubling(0.01, 15),

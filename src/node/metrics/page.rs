@@ -22,6 +22,7 @@ impl<R: Runtime> Node<R> {
         self.inner.consensus.metrics(&mut page);
         self.inner.lessor.metrics(&mut page);
         self.add_settings(&mut page);
+        self.add_tenants(&mut page, &view);
         self.inner.v2.iter().for_each(|hub| hub.metrics(&mut page));
         self.add_server(&mut page, &view, &gauges);
         add_store(&mut page, &view, &gauges);

@@ -106,6 +106,7 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> Result<(TxnResponse, Header), Error> {
         view.permit_txn(context.login, &request)?;
+        let _scan = self.begin_scan(Some(&request), context).await?;
         if buggify!("slow read-only transaction") {
             R::sleep(Duration::from_millis(20)).await;
         }

@@ -134,6 +134,7 @@ impl<R: Runtime> Node<R> {
         let confirmed = R::now();
         view.permit_range(context.login, &request.range)
             .inspect_err(|_| self.count_unread_range(false, begin))?;
+        let _scan = self.begin_scan(None, context).await?;
         self.inner.metrics.applied.count_range();
         let header = self.header(view.revision());
         let in_key_order = request.sort_target == SortTarget::Key && request.sort_order != SortOrder::Descend;

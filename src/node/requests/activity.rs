@@ -10,20 +10,21 @@ use crate::runtime::{Either, Runtime, lock, select, yield_to_io};
 use crate::state::insight::pb::{ActivityResponse, Load, MemberState, RoundTrip};
 use crate::state::insight::{Grouping, Tally};
 use crate::state::watch::SessionId;
-use crate::types::{Error, Member};
+use crate::types::{Duty, Error, Member};
 
 /// Watchers that are counted before other tasks run.
 const STEP_WATCHERS: usize = 512;
 
 impl<R: Runtime> Node<R> {
-    /// For root. Errors: TooManyRequests, DeadlineExceeded, Stopped; as those of [`Node::permit_admin`].
+    /// Errors: TooManyRequests, DeadlineExceeded, Stopped; as those of [`Node::permit_duty`].
     pub(crate) async fn activity(
         &self,
         grouping: Grouping,
         duration: Duration,
         context: RequestContext,
     ) -> Result<(ActivityResponse, Header), Error> {
-        self.permit_admin(context)?;
+        self.permit_duty(context, Duty::Inspect)?;
+        let (node, rows) = (self.clone(), grouping.limit());
         let (window, began) = (self.inner.windows.open(Tally::new(grouping))?, R::now());
         let end = context.deadline.map_or(began + duration, |deadline| deadline.min(began + duration));
         match select(self.stopping(), R::sleep_until(end)).await {
@@ -33,9 +34,14 @@ impl<R: Runtime> Node<R> {
         }
         let (mut tally, took, (status, header)) = (window.take(), R::now() - began, self.local_status());
         self.count_watchers(&mut tally).await;
+        let allowances = match self.view().has_rules() {
+            true => self.read_slowly(context, move || node.fullest_allowances(&node.view(), rows)).await?,
+            false => Vec::new(),
+        };
         // The caller may have lost its role meanwhile.
-        self.permit_admin(context)?;
+        self.permit_duty(context, Duty::Inspect)?;
         let response = ActivityResponse {
+            allowances,
             window_microseconds: took.as_micros() as u64,
             members: self.member_states(),
             leader: status.leader,
@@ -49,7 +55,7 @@ impl<R: Runtime> Node<R> {
         Ok((response, header))
     }
 
-    fn member_states(&self) -> Vec<MemberState> {
+    pub(in crate::node) fn member_states(&self) -> Vec<MemberState> {
         let all_vitals = self.inner.consensus.known_vitals();
         let state = |Member { id, name, client_urls, is_learner, .. }| {
             let vitals = all_vitals.get(&id);

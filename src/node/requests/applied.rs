@@ -1,13 +1,16 @@
-//! The log line of an administrative change, which every member writes when it applies the change. The member that
+//! The log line of an administrative change or a large delete, which every member writes when it applies the change. The member that
 //! serves the request may fail before it can log the request.
 
-use crate::state::State;
+use crate::state::insight::history::{Author, cause_name};
 use crate::state::insight::{Escaped, Quoted, quoted_urls, shortened};
-use crate::state::v2;
+use crate::state::{Applied, State, v2};
 use crate::types::{
     Access, AlarmCause, AlarmChange, AuthCommand, Command, DowngradeStep, Envelope, KeyRange, MemberChange,
-    RequestId,
+    RequestId, Response, ResponseOp, RuleChange, TxnResponse,
 };
+
+/// A revision that deletes this many keys is logged.
+const LOGGED_DELETES: usize = 100;
 
 /// The name of a change, and its subject. Each logged field is named here, so that no password hash slips in.
 type Change = (&'static str, String);
@@ -20,7 +23,47 @@ pub(in crate::node) fn log_change(state: &State, index: u64, envelope: &Envelope
     write_line(change, user.map(|user| &*user.name), envelope.request_id, Some(index));
 }
 
-/// The same for a successful command of the v2 API.
+/// Logs each revision of a command that has deleted many keys.
+pub(in crate::node) fn log_large_delete(state: &State, envelope: &Envelope, applied: &Applied) {
+    let Some(author) = Author::of(envelope).filter(|_| applied.events.len() >= LOGGED_DELETES) else {
+        return;
+    };
+    let mut rest = &applied.events[..];
+    // One revision may have millions of events, so they are not visited.
+    while let Some(revision) = rest.first().map(|first| first.kv.revision().main) {
+        let events;
+        (events, rest) = rest.split_at(rest.partition_point(|event| event.kv.revision().main == revision));
+        let keys = match &applied.response {
+            Ok(Response::Txn(txn)) => deleted_by(txn),
+            _ => events.len(),
+        };
+        if keys >= LOGGED_DELETES {
+            tracing::info!(
+                keys,
+                first_key = events
+                    .iter()
+                    .find(|it| it.kv.is_tombstone())
+                    .map(|it| Escaped(&shortened(it.kv.key())).to_string()),
+                revision,
+                cause = cause_name(author.cause),
+                user = author.user.map(|_| Escaped(author.user_name(state).as_bytes()).to_string()),
+                via_member = format!("{:x}", author.member),
+                "deleted many keys"
+            );
+        }
+    }
+}
+
+fn deleted_by(txn: &TxnResponse) -> usize {
+    let deleted = |op: &ResponseOp| match op {
+        ResponseOp::DeleteRange(_, response) => response.deleted as usize,
+        ResponseOp::Txn(_, nested) => deleted_by(nested),
+        ResponseOp::Put(..) | ResponseOp::Range(..) => 0,
+    };
+    txn.responses.iter().map(deleted).sum()
+}
+
+/// [`log_change`] for a successful command of the v2 API.
 pub(in crate::node) fn log_v2_change(request_id: RequestId, command: &v2::Command) {
     let v2::Command::Auth(caller, change) = command else { return };
     let change = match change {
@@ -53,6 +96,7 @@ fn write_line((change, subject): Change, user: Option<&str>, request_id: Request
 fn describe(command: &Command) -> Option<Change> {
     match command {
         Command::Auth(command) => describe_auth(command),
+        Command::Rule(change) => Some(describe_rule(change)),
         Command::Members(change) => describe_members(change),
         Command::Compaction(request) => Some(("compaction", format!("revision:{}", request.revision))),
         Command::Alarm(AlarmChange::Raise(alarm)) if alarm.cause == AlarmCause::Operator => {
@@ -71,6 +115,17 @@ fn describe(command: &Command) -> Option<Change> {
 
 fn name(name: &str) -> String {
     format!("name:{}", Quoted(name))
+}
+
+fn describe_rule(change: &RuleChange) -> Change {
+    let (action, subject) = match change {
+        RuleChange::Quota { prefix, .. } => ("quota set", format!("prefix:{}", Quoted(prefix))),
+        RuleChange::Limits { user, .. } => ("limit set", name(user)),
+    };
+    (
+        action,
+        change.settings().into_iter().fold(subject, |text, (name, value)| format!("{text} {name}:{value}")),
+    )
 }
 
 fn describe_auth(command: &AuthCommand) -> Option<Change> {

@@ -13,7 +13,7 @@ mod throttle;
 mod tracked;
 mod windows;
 
-pub(super) use applied::{log_change, log_v2_change};
+pub(super) use applied::{log_change, log_large_delete, log_v2_change};
 pub(super) use record::Scope;
 pub(crate) use record::{Kind, Outcome, Subject};
 pub(super) use throttle::Throttle;

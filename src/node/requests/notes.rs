@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::record::{Client, Details, Kind, Record, Scope, Subject, User, Work};
 use crate::node::Node;
 use crate::node::api::RequestContext;
+use crate::node::tenants::Meter;
 use crate::runtime::{Instant, Runtime, lock};
 use crate::state::insight::pb::Load;
 use crate::types::Login;
@@ -91,6 +92,19 @@ impl<R: Runtime> Node<R> {
         }
     }
 
+    pub(in crate::node) fn note_meter(&self, meter: &Arc<Meter>) {
+        self.scope.record().inspect(|record| _ = record.meter.get_or_init(|| meter.clone()));
+    }
+
+    pub(in crate::node) fn meter(&self) -> Option<&Meter> {
+        self.scope.record()?.meter.get().map(Arc::as_ref)
+    }
+
+    /// The size of the client's messages so far.
+    pub(in crate::node) fn request_bytes(&self) -> u64 {
+        self.note(|it| it.request_bytes as u64).unwrap_or(0)
+    }
+
     /// Notes a message of the client.
     pub(crate) fn note_received(&self, bytes: usize) {
         let kind = self.note(|it| {
@@ -109,6 +123,7 @@ impl<R: Runtime> Node<R> {
 
     /// The member has examined `scanned` more keys, and found `count` more for the response.
     pub(crate) fn note_scan(&self, scanned: u64, count: i64) {
+        self.pay_for_keys(scanned);
         self.note(|it| {
             it.scanned_keys += scanned;
             it.response_count += count;

@@ -1,7 +1,8 @@
 //! What is known about a request and its client. It has no place for a value, a password or a token.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+use crate::node::tenants::Meter;
 use crate::runtime::Instant;
 use crate::runtime::sync::Mutex;
 use crate::state::insight::{Api, Sender, shortened};
@@ -97,6 +98,8 @@ pub(in crate::node) struct Record {
     pub(super) method: &'static str,
     pub(super) began: Instant,
     pub(super) details: Mutex<Details>,
+    /// That of its user, if it has limits.
+    pub(super) meter: OnceLock<Arc<Meter>>,
 }
 
 #[derive(Clone, Default)]

@@ -1,6 +1,7 @@
 //! A request from its start to its end.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::record::{Details, Kind, Outcome, Record, Scope, Subject};
 use crate::node::Node;
@@ -9,6 +10,9 @@ use crate::runtime::{Runtime, lock};
 use crate::state::insight::Api;
 use crate::state::insight::pb::Load;
 use crate::types::KeyRange;
+
+/// A response is not slowed down for its user's rate before it has this size, so that no write waits for its result.
+const UNPACED_BYTES: usize = 32 * 1024;
 
 /// Counts and logs its request when it is dropped, however that ends.
 pub(crate) struct Tracked<R: Runtime> {
@@ -23,7 +27,7 @@ impl<R: Runtime> Node<R> {
     pub(crate) fn track(&self, api: Api, method: &'static str, kind: Kind) -> Tracked<R> {
         let client = self.scope.client().cloned().unwrap_or_default();
         let details = Mutex::new(Details { kind, ..Details::default() });
-        let record = Record { client, api, method, began: R::now(), details };
+        let record = Record { client, api, method, began: R::now(), details, meter: Default::default() };
         let node = Node { inner: self.inner.clone(), scope: Scope::Request(Arc::new(record)) };
         Tracked { node, outcome: Outcome::Abandoned, response_bytes: 0, is_watch: kind == Kind::Watch }
     }
@@ -45,6 +49,12 @@ impl<R: Runtime> Tracked<R> {
     /// The handle with which to serve the request.
     pub fn node(&self) -> &Node<R> {
         &self.node
+    }
+
+    /// Charges a part of the response to its user's rate. Returns how long the next part has to wait.
+    pub fn pace(&self, bytes: usize) -> Option<Duration> {
+        let pause = self.node.meter()?.spend_bytes(bytes as u64, R::now());
+        Some(pause).filter(|pause| !pause.is_zero() && self.response_bytes > UNPACED_BYTES)
     }
 
     /// Counts a part of the response.

@@ -3,7 +3,7 @@
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext, unexpected};
 use crate::runtime::Runtime;
-use crate::types::{Alarm, AlarmChange, AlarmKind, Command, Error, Response};
+use crate::types::{Alarm, AlarmChange, AlarmKind, Command, Duty, Error, Response};
 
 impl<R: Runtime> Node<R> {
     /// Maintenance.Alarm with action GET: the alarms of this kind (etcd:MA1). Linearizable. Errors: as those of
@@ -20,16 +20,16 @@ impl<R: Runtime> Node<R> {
         Ok((alarms, self.header(view.revision())))
     }
 
-    /// Maintenance.Alarm with action ACTIVATE or DEACTIVATE, for root (etcd:MA2, etcd:MA3). Returns the alarm that
+    /// Maintenance.Alarm with action ACTIVATE or DEACTIVATE (etcd:MA2, etcd:MA3). Returns the alarm that
     /// was raised or has ended, if there is one.
     ///
-    /// Errors: as those of [`Node::permit_admin`] and [`Node::propose`].
+    /// Errors: as those of [`Node::permit_duty`] and [`Node::propose`].
     pub async fn change_alarm(
         &self,
         change: AlarmChange,
         context: RequestContext,
     ) -> Result<(Vec<Alarm>, Header), Error> {
-        self.permit_admin(context)?;
+        self.permit_duty(context, Duty::Alarm)?;
         if matches!(change, AlarmChange::Raise(Alarm { kind: AlarmKind::NONE, .. })) {
             return Ok((Vec::new(), self.newest_header(self.view().revision())));
         }

@@ -6,18 +6,31 @@ use crate::runtime::{Runtime, SideJob};
 use crate::state::View;
 use crate::state::insight::pb::UsageResponse;
 use crate::state::insight::{Grouping, largest_prefixes, usage};
-use crate::types::Error;
+use crate::types::{Duty, Error, KeyRange};
 
 impl<R: Runtime> Node<R> {
-    /// For root. Local, so it needs no quorum. Errors: TooManyRequests, Stopped; as those of [`Node::permit_admin`].
+    /// Local, so it needs no quorum. A user who may only read the prefix learns nothing about other keys.
+    ///
+    /// Errors: TooManyRequests, Stopped; as those of [`Node::permit_duty`].
     pub(crate) async fn usage(
         &self,
-        grouping: Grouping,
+        mut grouping: Grouping,
         context: RequestContext,
     ) -> Result<(UsageResponse, Header), Error> {
-        self.permit_admin(context)?;
-        let (usage, revision) =
-            self.survey(context, move |view| (usage(view, &grouping), view.revision())).await?;
+        let may_read =
+            move |view: &View, prefix: &[u8]| view.permit_range(context.login, &KeyRange::of_prefix(prefix));
+        let inspecting = self.permit_duty(context, Duty::Inspect);
+        inspecting.or_else(|error| may_read(&self.view(), grouping.prefix()).map_err(|_| error))?;
+        grouping.includes_v2 = inspecting.is_ok();
+        let _scan = self.begin_scan(None, context).await?;
+        let survey = self.survey(context, move |view| {
+            inspecting.or_else(|_| may_read(view, grouping.prefix()))?;
+            let mut usage = usage(view, &grouping);
+            usage.allowances.retain(|row| inspecting.or_else(|_| may_read(view, &row.prefix)).is_ok());
+            Ok((usage, view.revision()))
+        });
+        let (usage, revision) = survey.await??;
+        self.pay_for_keys(usage.total.map_or(0, |total| total.versions));
         Ok((usage, self.header(revision)))
     }
 
@@ -32,7 +45,7 @@ impl<R: Runtime> Node<R> {
     }
 
     /// The view is taken when the work begins, so that a waiting survey keeps no old data.
-    async fn survey<T: Send + 'static>(
+    pub(in crate::node) async fn survey<T: Send + 'static>(
         &self,
         context: RequestContext,
         work: impl FnOnce(&View) -> T + Send + 'static,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use im::OrdSet;
 
-use crate::types::{User, UserId};
+use crate::types::{User, UserId, UserLimits};
 
 /// The name of a user or a role.
 pub type Name = Arc<str>;
@@ -23,12 +23,19 @@ pub struct Account {
     /// See [`User::password_revision`].
     pub password_revision: u64,
     pub(super) roles: OrdSet<Name>,
+    /// Invariant: not [`UserLimits::NONE`].
+    pub(super) limits: Option<Arc<UserLimits>>,
 }
 
 impl Account {
     /// Whether the user has the role called `role`.
     pub fn has_role(&self, role: &str) -> bool {
         self.roles.contains(role)
+    }
+
+    /// What the user may ask for.
+    pub fn limits(&self) -> UserLimits {
+        self.limits.as_deref().copied().unwrap_or(UserLimits::NONE)
     }
 
     /// The names of the user's roles, in order.

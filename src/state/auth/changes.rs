@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use im::OrdSet;
 
-use super::Auth;
 use super::account::{Account, Name};
 use super::permissions::Permissions;
 use super::tally::{Tally, whole_role, whole_user};
+use super::{Auth, limits};
 use crate::types::{Access, AuthCommand, Digest, KeyRange, User, UserId};
 
 impl Auth {
@@ -15,7 +15,15 @@ impl Auth {
     pub(crate) fn add_user(&mut self, user: User) {
         let User { id, name, password_hash, no_password, password_revision, roles } = user;
         let name = Name::from(name);
-        let user = Account { id, name, password_hash, no_password, password_revision, roles: OrdSet::new() };
+        let user = Account {
+            id,
+            name,
+            password_hash,
+            no_password,
+            password_revision,
+            roles: OrdSet::new(),
+            limits: None,
+        };
         self.insert_user(user);
         roles.iter().for_each(|role| self.grant_role(id, role));
     }
@@ -115,15 +123,19 @@ impl Auth {
     }
 
     /// Leaves the user's entries in `holders`.
-    fn take_user(&mut self, id: UserId) -> Account {
+    pub(super) fn take_user(&mut self, id: UserId) -> Account {
         let user = self.by_id.remove(&id).expect("the user exists");
         self.users.remove(&user.name);
+        self.limited.remove(&user.name);
+        self.limits_hash = self.limits_hash.wrapping_sub(limits::hash(&user));
         self.tally -= Tally::of_user(&user);
         self.rehash(|| whole_user(&user).wrapping_neg());
         Arc::unwrap_or_clone(user)
     }
 
-    fn insert_user(&mut self, user: Account) {
+    pub(super) fn insert_user(&mut self, user: Account) {
+        self.limited.extend(user.limits.as_ref().map(|_| user.name.clone()));
+        self.limits_hash = self.limits_hash.wrapping_add(limits::hash(&user));
         self.tally += Tally::of_user(&user);
         self.rehash(|| whole_user(&user));
         let user = Arc::new(user);

@@ -5,6 +5,7 @@ mod account;
 mod changes;
 mod coverage;
 mod grants;
+mod limits;
 #[cfg(mutants)]
 #[path = "../../mutants/auth.rs"]
 mod mutants;
@@ -27,7 +28,7 @@ use im::{OrdMap, OrdSet};
 use tally::Tally;
 
 use crate::types::limits::ESSENTIAL_AUTH_BYTES;
-use crate::types::{AuthCommand, AuthRecord, Digest, Error, Role, UserId};
+use crate::types::{AuthCommand, AuthRecord, Digest, Error, Role, Standing, UserId};
 
 /// The most copies of their names and keys that exist while users and roles are saved, and the memory of an entry then.
 const SAVE_COPIES: u64 = 3;
@@ -36,6 +37,9 @@ const SAVED_ENTRY_BYTES: u64 = 160;
 /// Name of the user that must exist to enable authentication, and of the role that allows everything
 /// (etcd:A1, etcd:A2).
 pub const ROOT: &str = "root";
+
+/// See [`Auth::version`].
+pub(crate) type AuthVersion = (u64, bool, Digest);
 
 /// All users and roles. A clone copies a few pointers.
 #[derive(Clone, Debug)]
@@ -53,6 +57,9 @@ pub struct Auth {
     /// Each role of each user.
     holders: OrdSet<(Name, UserId)>,
     grants: Grants,
+    /// The users that have limits, and the sum of the hashes of those.
+    limited: OrdSet<Name>,
+    limits_hash: Digest,
     tally: Tally,
     /// See [`Auth::hash_as_wholes`].
     whole_hash: Option<Digest>,
@@ -69,6 +76,8 @@ impl Default for Auth {
             by_id: OrdMap::new(),
             holders: OrdSet::new(),
             grants: Grants::default(),
+            limited: OrdSet::new(),
+            limits_hash: 0,
             tally: Tally::default(),
             whole_hash: Some(0),
         }
@@ -85,12 +94,17 @@ impl Auth {
             return Ok(());
         }
         let user = self.user_by_id(user.ok_or(Error::UserEmpty)?).ok_or(Error::UserNotFound)?;
-        if user.has_role(ROOT) { Ok(()) } else { Err(Error::PermissionDenied) }
+        let is_admin = user.has_role(ROOT) && user.limits().standing == Standing::Full;
+        if is_admin { Ok(()) } else { Err(Error::PermissionDenied) }
     }
 
-    /// Whether the request came with a valid token. Errors: UserEmpty.
+    /// Whether the request came with a valid token. Errors: UserEmpty; PermissionDenied for a suspended user.
     pub fn permit_any(&self, user: Option<UserId>) -> Result<(), Error> {
-        if self.enabled && user.is_none() { Err(Error::UserEmpty) } else { Ok(()) }
+        match user {
+            None if self.enabled => Err(Error::UserEmpty),
+            _ if self.standing(user) == Standing::Suspended => Err(Error::PermissionDenied),
+            _ => Ok(()),
+        }
     }
 
     /// Whether `user` may read the user called `name`: its own or, with the role root, any (etcd:A10).
@@ -130,9 +144,10 @@ impl Auth {
         self.revision
     }
 
-    /// Differs between two states if any permission may differ. Enabling authentication leaves the revision as it is.
-    pub(crate) fn version(&self) -> (u64, bool) {
-        (self.revision, self.enabled)
+    /// Differs between two states if any permission may differ. Enabling authentication leaves the revision as it is, and
+    /// so does a change of limits.
+    pub(crate) fn version(&self) -> AuthVersion {
+        (self.revision, self.enabled, self.limits_hash)
     }
 
     /// The auth revision at which authentication was last enabled, 0 before.

@@ -6,7 +6,7 @@ use super::account::Account;
 use super::coverage::{Coverage, Position};
 use super::sweep::{Lookup, Sweep};
 use super::{Auth, ROOT};
-use crate::types::{Access, Caller, Error, KeyRange, RangeEnd};
+use crate::types::{Access, Caller, Error, KeyRange, RangeEnd, Standing};
 
 /// Visiting this many roles is cheaper than a lookup among all permissions.
 const FEW_ROLES: usize = 8;
@@ -75,7 +75,8 @@ impl Auth {
             sometimes!("users change between a write and its place in the log");
             return Err(Error::AuthOldRevision);
         }
-        let user = self.user_by_id(caller.user).ok_or(Error::PermissionDenied)?;
+        let user = self.user_by_id(caller.user).filter(|user| user.limits().standing != Standing::Suspended);
+        let user = user.ok_or(Error::PermissionDenied)?;
         Ok(Some(user).filter(|user| !user.has_role(ROOT)))
     }
 

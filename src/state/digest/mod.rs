@@ -2,8 +2,8 @@
 //! whatever the progress of their physical compaction.
 //!
 //! It combines four parts:
-//! - a sum (mod 2^128) of hashes of live records, leases, members, clients, users, roles, alarms, safeguards and the
-//!   downgrade in progress. Each change updates it in constant time;
+//! - a sum (mod 2^128) of hashes of live records, leases, members, clients, users, roles, alarms, safeguards, rules
+//!   and the downgrade in progress. Each change updates it in constant time;
 //! - a chain: a running hash over all events and compactions since the cluster was created;
 //! - a hash of the scalars: revision, compact revision, level, lease clock and its term;
 //! - the digest of the v2 store.
@@ -113,7 +113,8 @@ impl State {
         let leases = self.leases.records().map(|record| lease(&record));
         let clients = self.clients.iter().map(retry);
         let alarms = self.alarms.iter().map(alarm);
-        let hashes = leases.chain(clients).chain(alarms).chain([self.auth.recompute_hash()]);
+        let hashes =
+            leases.chain(clients).chain(alarms).chain([self.auth.recompute_hash(), self.rules_hash()]);
         let others = auth_scalars(&self.auth).wrapping_add(members(&self.members));
         let others =
             others.wrapping_add(downgrade(self.downgrade)).wrapping_add(safeguards(&self.safeguards));
@@ -127,7 +128,8 @@ impl State {
 
     /// Changes users or roles, and updates the digest.
     pub(super) fn change_auth<T>(&mut self, change: impl FnOnce(&mut Auth) -> T) -> T {
-        let hash = |auth: &Auth| auth_scalars(auth).wrapping_add(auth.hash());
+        let hash =
+            |auth: &Auth| auth_scalars(auth).wrapping_add(auth.hash()).wrapping_add(auth.limits_hash());
         self.accumulators.remove(hash(&self.auth));
         let result = change(&mut self.auth);
         self.accumulators.add(hash(&self.auth));

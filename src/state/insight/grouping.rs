@@ -20,11 +20,13 @@ pub(crate) struct Grouping {
     pub(super) depth: usize,
     pub(super) separator: u8,
     pub(super) limit: usize,
+    /// Whether a usage report covers the v2 API, to which permissions for keys do not extend.
+    pub includes_v2: bool,
 }
 
 impl Default for Grouping {
     fn default() -> Self {
-        Grouping { prefix: Vec::new(), depth: 2, separator: b'/', limit: 20 }
+        Grouping { prefix: Vec::new(), depth: 2, separator: b'/', limit: 20, includes_v2: true }
     }
 }
 
@@ -42,6 +44,7 @@ impl Grouping {
         }
         Ok(Grouping {
             prefix: given.prefix.to_vec(),
+            includes_v2: true,
             depth: number("depth", given.depth, MAX_DEPTH, default.depth)?,
             limit: number("limit", given.limit, MAX_LIMIT as u32, default.limit)?,
             separator: match given.separator[..] {
@@ -50,6 +53,10 @@ impl Grouping {
                 _ => return Err("separator must be a single byte, such as / or :".to_owned()),
             },
         })
+    }
+
+    pub fn prefix(&self) -> &[u8] {
+        &self.prefix
     }
 
     pub fn depth(&self) -> u32 {

@@ -1,6 +1,8 @@
-//! What fills a store and who loads it, by prefix and by client, in bounded memory.
+//! What fills a store, who loads it and who has written it, by prefix and by client, in bounded memory.
 
+mod allowances;
 mod grouping;
+pub(crate) mod history;
 mod ranking;
 mod tally;
 #[cfg(test)]
@@ -8,6 +10,7 @@ mod tests;
 mod text;
 mod usage;
 
+pub(crate) use allowances::{fullest, quota_allowances, share};
 pub(crate) use etched_proto::etchedpb as pb;
 pub(crate) use grouping::{Api, Grouping, MAX_DEPTH};
 pub(crate) use tally::{MAX_WINDOW, Sender, Tally, figures};

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use etched_proto::etcdserverpb::ResponseHeader;
 
+use super::allowances::{fullest, quota_allowances};
 use super::grouping::{Api, Grouping};
 use super::pb::{Space, SpaceRow, UsageResponse};
 use super::text::{Quoted, shortened, size};
@@ -32,9 +33,12 @@ pub(crate) fn usage(view: &View, grouping: &Grouping) -> UsageResponse {
         }
     }
     survey.close_from(0);
+    let v2_nodes = if grouping.includes_v2 { usize::MAX } else { 0 };
     // Paths are adjacent by directory alone.
     (survey.api, survey.grouping.separator) = (Api::V2, b'/');
-    for (name, live_bytes) in view.v2().node_sizes().filter(|(name, _)| grouping.includes(name)) {
+    for (name, live_bytes) in
+        view.v2().node_sizes().filter(|(name, _)| grouping.includes(name)).take(v2_nodes)
+    {
         survey.add(&name, Space { keys: 1, versions: 1, live_bytes, history_bytes: 0 });
     }
     survey.close_from(0);
@@ -44,7 +48,9 @@ pub(crate) fn usage(view: &View, grouping: &Grouping) -> UsageResponse {
     );
     let in_key_order: BTreeMap<u64, SpaceRow> =
         survey.prefixes.rows.into_iter().map(|((_, number), row)| (number, row)).collect();
+    let overlaps = |prefix: &[u8]| grouping.includes(prefix) || grouping.prefix.starts_with(prefix);
     UsageResponse {
+        allowances: fullest(quota_allowances(view, overlaps), grouping.limit),
         header: Some(ResponseHeader { revision: view.revision(), ..ResponseHeader::default() }),
         compact_revision: view.compact_revision().max(0),
         db_size: view.size_bytes(),

@@ -46,12 +46,12 @@ impl Store {
         Ok(())
     }
 
-    /// Examines up to `max_records` records and removes dead ones.
+    #[cfg(test)]
     pub fn remove_compacted(&mut self, max_records: usize) -> CompactionStep {
         self.remove_compacted_into(max_records, drop)
     }
 
-    /// The same, and passes each removed record that may have a value to `take`.
+    /// Examines up to `max_records` records and removes dead ones. Passes each that may have a value to `take`.
     pub(crate) fn remove_compacted_into(
         &mut self,
         max_records: usize,

@@ -25,6 +25,7 @@ mod landmarks;
 #[path = "../../mutants/mvcc.rs"]
 mod mutants;
 mod past;
+mod prefix_size;
 mod range;
 mod range_cursor;
 mod range_versions;
@@ -38,6 +39,7 @@ mod value_order;
 pub use compaction::CompactionStep;
 pub use hash::HashKv;
 pub(crate) use history::resident_bytes;
+pub(crate) use prefix_size::PrefixSize;
 pub use range::is_cut;
 pub use range_cursor::RangeCursor;
 pub use restore::BadHistory;

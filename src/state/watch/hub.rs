@@ -10,7 +10,7 @@ use super::session::Session;
 use super::trash::Trash;
 use super::watcher::Watcher;
 use super::watcher_index::WatcherIndex;
-use crate::types::{Gauges, KeyRange, Revision};
+use crate::types::{Gauges, KeyRange, Revision, UserId};
 
 /// Identifies a stream while it is open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -29,6 +29,8 @@ pub struct Hub<H> {
     /// Boxed, as the watchers are, so that growing copies little.
     pub(super) sessions: Slab<Box<Session>>,
     pub(super) watchers: Slab<Box<Watcher>>,
+    /// Invariant: counts the watchers of the streams that have a user, and has no 0.
+    pub(super) watchers_by_user: BTreeMap<UserId, u64>,
     /// Invariant: has exactly the synced watchers.
     pub(super) index: WatcherIndex,
     /// Invariant: has the pass, next revision and number of each due watcher.
@@ -87,6 +89,7 @@ impl<H: History> Hub<H> {
             history,
             sessions: Slab::new(),
             watchers: Slab::new(),
+            watchers_by_user: BTreeMap::new(),
             index: WatcherIndex::default(),
             due: BTreeSet::new(),
             pass: 0,
@@ -120,6 +123,19 @@ impl<H: History> Hub<H> {
             session.flat_map(|it| it.watchers.range(first..)).map(|(_, number)| &self.watchers[*number]);
         let keys = watchers.by_ref().take(count).map(|watcher| watcher.spec.range.key.clone()).collect();
         (keys, watchers.next().map(|watcher| watcher.watch_id))
+    }
+
+    /// The watchers of `user` in all streams.
+    pub(crate) fn watchers_of(&self, user: UserId) -> u64 {
+        self.watchers_by_user.get(&user).copied().unwrap_or(0)
+    }
+
+    /// Has the watchers of a stream counted for `user`. Those that it has already keep it with their user.
+    pub(crate) fn set_user(&mut self, id: SessionId, user: Option<UserId>) {
+        let session = &mut self.sessions[id.0];
+        if session.watchers.is_empty() {
+            session.user = user;
+        }
     }
 
     /// Number of open streams and of watchers.

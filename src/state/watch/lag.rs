@@ -26,6 +26,9 @@ impl<H: History> Hub<H> {
         assert!(session.watchers.insert(watch_id, number).is_none(), "watch ids are unique within a stream");
         session.notified.extend(is_notified.then_some((watch_id, number)));
         session.future_starts.extend((start > revision).then_some((start, number)));
+        if let Some(user) = session.user {
+            *self.watchers_by_user.entry(user).or_default() += 1;
+        }
         self.list(number, place);
     }
 
@@ -36,6 +39,12 @@ impl<H: History> Hub<H> {
         session.watchers.remove(&watcher.watch_id);
         session.notified.remove(&watcher.watch_id);
         session.future_starts.remove(&(watcher.spec.start_revision, number));
+        if let Some(user) = session.user {
+            match self.watchers_of(user) - 1 {
+                0 => self.watchers_by_user.remove(&user),
+                left => self.watchers_by_user.insert(user, left),
+            };
+        }
     }
 
     /// Removes a watcher and tells its client.

@@ -7,7 +7,7 @@ use super::output::{MESSAGE_BYTES, WatchOutput};
 use super::shared_event::{Parcel, WatchEvents};
 use super::trash::Trash;
 use super::watcher::Watcher;
-use crate::types::{Hold, KeyRange};
+use crate::types::{Hold, KeyRange, UserId};
 
 /// Messages in a stream's queue before its watchers lag.
 const QUEUE_MESSAGES: usize = if cfg!(test) { 256 } else { 8192 };
@@ -23,6 +23,8 @@ const IDLE_CAPACITY: usize = 32;
 pub(super) struct Session {
     /// The watchers' numbers in the hub, by watch id.
     pub watchers: BTreeMap<i64, usize>,
+    /// Whose they are.
+    pub user: Option<UserId>,
     /// Those of them that want periodic progress notifications.
     pub notified: BTreeMap<i64, usize>,
     /// Start revisions and numbers of those that were created before their start.

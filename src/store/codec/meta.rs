@@ -13,9 +13,9 @@ use super::mirror::Mirror;
 use super::retry::RetryV1;
 use super::safeguards::SafeguardsV1;
 use super::wire_types::{AlarmV1, DowngradeV1, MemberV1, PositionV1};
-use super::{CodecError, decode_exact, decode_first, decode_unlimited, encode_into};
+use super::{CodecError, decode_exact, decode_first, decode_unlimited, encode_into, rules};
 use crate::state::StateMeta;
-use crate::types::{AuthRecord, LogPosition, Safeguards};
+use crate::types::{AuthRecord, LogPosition, Rules, Safeguards};
 
 /// The payload of each frame of a meta that has several.
 pub(super) const PART_BYTES: usize = 256 * 1024;
@@ -53,6 +53,7 @@ struct MetaV1<'a> {
 }
 
 /// The parts that came with level 5. They follow the alarms and the downgrade of level 2, unless all are empty.
+/// The [`rules`] take the rest of the payload.
 #[derive(Default, Serialize, Deserialize)]
 struct Level5V1 {
     safeguards: SafeguardsV1,
@@ -98,7 +99,7 @@ fn encode_payload(kinds: MetaKinds, meta: &Meta) -> (Kind, Vec<u8>) {
     };
     let [plain, with_auth, level_2, level_5] = kinds;
     let newest = Level5V1 { safeguards: SafeguardsV1::of(&state.safeguards) };
-    let has_level_5 = state.safeguards != Safeguards::default();
+    let has_level_5 = state.safeguards != Safeguards::default() || state.rules != Rules::default();
     let has_level_2 = has_level_5 || !state.alarms.is_empty() || state.downgrade.is_some();
     let mut buffer = super::encoded(&mirror);
     if state.auth == AuthRecord::default() && !has_level_2 {
@@ -112,6 +113,7 @@ fn encode_payload(kinds: MetaKinds, meta: &Meta) -> (Kind, Vec<u8>) {
     encode_into(&mut buffer, &Option::<DowngradeV1>::of(&state.downgrade));
     if has_level_5 {
         encode_into(&mut buffer, &newest);
+        buffer.extend(rules::encode(&state.rules));
     }
     (if has_level_5 { level_5 } else { level_2 }, buffer)
 }
@@ -154,13 +156,15 @@ fn decode_payload(
         (auth, rest) = (found.restore(), after);
     }
     let (mut alarms, mut downgrade) = (Vec::<AlarmV1>::new(), None::<DowngradeV1>);
-    let mut newest = Level5V1::default();
+    let (mut newest, mut rules) = (Level5V1::default(), Rules::default());
     if kind == plain || kind == with_auth {
         decode_exact::<()>(subject, rest)?;
     } else if kind == level_2 {
         (alarms, downgrade) = decode_exact(subject, rest)?;
     } else {
-        (alarms, downgrade, newest) = decode_exact(subject, rest)?;
+        let used;
+        ((alarms, downgrade, newest), used) = decode_first(subject, rest)?;
+        rules = rules::decode(&rest[used..])?;
     }
     let state = StateMeta {
         revision: mirror.revision,
@@ -175,6 +179,7 @@ fn decode_payload(
         auth,
         alarms: alarms.restore(),
         safeguards: newest.safeguards.restore(),
+        rules,
         sum: mirror.sum,
         chain: mirror.chain,
     };
@@ -265,6 +270,7 @@ mod tests {
             auth: AuthRecord::default(),
             alarms: vec![],
             safeguards: Default::default(),
+            rules: Default::default(),
             sum: 1 << 100,
             chain: 2,
         };

@@ -150,6 +150,16 @@ impl<'a, T, M: Mirror<'a, T>> Mirror<'a, Vec<T>> for Vec<M> {
     }
 }
 
+impl<'a, T, U, M: Mirror<'a, T>, N: Mirror<'a, U>> Mirror<'a, (T, U)> for (M, N) {
+    fn of((first, second): &'a (T, U)) -> Self {
+        (M::of(first), N::of(second))
+    }
+
+    fn restore_with(self, input: Option<&Bytes>) -> (T, U) {
+        (self.0.restore_with(input), self.1.restore_with(input))
+    }
+}
+
 impl<'a, T, E, M: Mirror<'a, T>, F: Mirror<'a, E>> Mirror<'a, Result<T, E>> for Result<M, F> {
     fn of(value: &'a Result<T, E>) -> Self {
         value.as_ref().map(M::of).map_err(F::of)

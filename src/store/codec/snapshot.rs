@@ -310,6 +310,7 @@ mod tests {
             level: 1,
             downgrade: None,
             safeguards: Default::default(),
+            rules: Default::default(),
             lease_clock: 0,
             lease_term: 0,
             members: vec![],

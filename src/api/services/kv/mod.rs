@@ -100,6 +100,7 @@ pub fn call<R: Runtime>(
         if let Some(token) = call.token.take() {
             call.context = Box::pin(authenticate(&node, call.context, &token)).await?;
         }
+        node.admit(call.context).await.map_err(status)?;
         let memory = call.body.memory().clone();
         let body = UnaryBody::new(call.body, &call.context);
         match call.method {

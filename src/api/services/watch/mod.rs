@@ -317,6 +317,10 @@ impl<R: Runtime> WatchStream<R> {
     }
 
     async fn serve(&mut self, request: pb::WatchRequest) {
+        if !matches!(request.request_union, Some(RequestUnion::CreateRequest(_))) {
+            // These cannot be refused, but the pause before a refusal slows their client down.
+            let _ = self.session.admit().await;
+        }
         match request.request_union {
             Some(RequestUnion::CreateRequest(create)) => match self.memory.admit(&create) {
                 true => self.session.create(convert::watch_create(create)).await,

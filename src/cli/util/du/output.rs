@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use crate::cli::util::allowances;
 use crate::cli::util::report::{aligned, api_name, count, printable};
 use crate::state::insight::pb::{Space, SpaceRow, UsageResponse};
 use crate::state::insight::{size, total_bytes};
@@ -59,6 +60,7 @@ impl Report {
             "total": figures(self.total()),
             "other_bytes": self.other_bytes(),
             "prefixes": rows(&self.usage.prefixes, "prefix"),
+            "allowances": allowances::json(&self.usage.allowances),
             "largest_keys": rows(&self.usage.largest_keys, "key"),
             "most_rewritten_keys": rows(&self.usage.most_rewritten_keys, "key"),
         })
@@ -80,7 +82,9 @@ impl Report {
         }
         let table: String =
             aligned(&rows, &[1, 6]).iter().map(|line| format!("{}\n", line.trim_end())).collect();
-        format!("{}\n{table}", self.summary())
+        let quotas: String =
+            allowances::table(&self.usage.allowances).iter().map(|line| format!("{line}\n")).collect();
+        format!("{}\n{table}{}{quotas}", self.summary(), if quotas.is_empty() { "" } else { "\n" })
     }
 
     fn summary(&self) -> String {

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{alarm, auth, bytes, member};
 use crate::types::{
     AlarmChange, AlarmKind, Command, Compare, CompareTarget, DeleteRangeRequest, DowngradeStep, Envelope,
-    KeyRange, LeaseTick, MemberChange, PutRequest, RangeRequest, RequestOp, TxnRequest,
+    KeyRange, LeaseTick, MemberChange, PutRequest, RangeRequest, RequestOp, RuleChange, TxnRequest,
 };
 
 pub fn request_id(id: crate::types::RequestId) -> Value {
@@ -49,6 +49,14 @@ fn command(command: &Command) -> Value {
         Command::Settings(record) => {
             let flags = record.settings.flags().map(|(flag, value)| (flag.to_owned(), Value::from(value)));
             json!({ "settings": serde_json::Map::from_iter(flags) })
+        }
+        Command::Rule(change) => {
+            let mut fields = match &**change {
+                RuleChange::Quota { prefix, .. } => json!({ "prefix": bytes(prefix) }),
+                RuleChange::Limits { user, .. } => json!({ "user": user }),
+            };
+            change.settings().into_iter().for_each(|(name, value)| fields[name] = value.into());
+            json!({ "rule": fields })
         }
         Command::RaiseLevel(level) => json!({ "raise_level": level }),
         Command::RaiseRevision(raise) => {

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::sample::{COLUMNS, Member, Rates, Sample, Subject, Table, Unit};
 use super::view::View;
+use crate::cli::util::allowances;
 use crate::cli::util::report::api_name;
 
 pub(super) fn of(sample: &Sample, view: &View) -> Value {
@@ -19,6 +20,7 @@ pub(super) fn of(sample: &Sample, view: &View) -> Value {
     json!({
         "time": sample.time.to_string(),
         "members": Value::from_iter(sample.members.iter().map(member)),
+        "allowances": allowances::json(&sample.allowances),
         "problems": sample.problems,
         "total": with_rates(json!({}), &sample.total),
         "hosts": rows(hosts, |it| json!({ "host": it.name, "user": it.user })),

@@ -6,10 +6,9 @@ use futures_util::future::{join, join_all};
 
 use super::sample::Sample;
 use crate::api::client::{CallError, GrpcChannel};
-use crate::cli::util::client::{Client, explain, explain_all};
+use crate::cli::util::client::{Client, advertised_url, explain, explain_all};
 use crate::runtime::{Runtime, timeout};
 use crate::state::insight::pb::{self, ActivityRequest, ActivityResponse};
-use crate::types::Url;
 
 /// How long a member that has failed before may hold up a sample.
 const RETRY_PATIENCE: Duration = Duration::from_secs(2);
@@ -104,9 +103,8 @@ impl<R: Runtime> Poller<R> {
 
     /// The members without their load.
     pub fn last_sample(&self) -> Sample {
-        let Sample { time, members, problems, .. } =
-            Sample::new(R::wall_time(), &self.responses(), self.problems());
-        Sample { time, members, problems, total: Default::default(), tables: Default::default() }
+        let sample = Sample::new(R::wall_time(), &self.responses(), self.problems());
+        Sample { total: Default::default(), tables: Default::default(), ..sample }
     }
 
     /// One response of each member of the first cluster.
@@ -138,19 +136,8 @@ impl<R: Runtime> Poller<R> {
         let newest = self.responses().into_iter().max_by_key(|it| it.raft_applied_index);
         let Some(members) = newest.filter(|_| self.asks_all).map(|it| it.members.clone()) else { return };
         let mut found = self.targets.split_off(self.client.endpoints.len());
-        // Credentials that were meant for TLS must not travel without it.
-        let needs_tls = self.client.endpoints.iter().any(|url| Url::of_address(url).has_tls());
         for member in members {
-            let urls = member.client_urls.iter().filter_map(|url| Url::parse(url));
-            let usable = urls.filter(|url| url.has_tls() || !needs_tls);
-            let is_local = |url: &Url<'_>| {
-                url.is_unix || url.host() == "localhost" || url.ip().is_some_and(|ip| ip.is_loopback())
-            };
-            let Some(url) =
-                usable.min_by_key(|url| (url.has_tls(), is_local(url))).map(|url| url.to_string())
-            else {
-                continue;
-            };
+            let Some(url) = advertised_url(&member, &self.client.endpoints) else { continue };
             if !self.targets.iter().any(|it| it.url == url || it.member_id == Some(member.member_id)) {
                 let known = found.iter().position(|it| it.url == url).map(|at| found.swap_remove(at));
                 self.targets.push(known.unwrap_or_else(|| Target::new(url)));

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::cli::util::report::printable;
 use crate::runtime::WallTime;
-use crate::state::insight::figures;
-use crate::state::insight::pb::{ActivityResponse, Load, MemberState, Setting};
+use crate::state::insight::pb::{ActivityResponse, Allowance, Load, MemberState, Setting};
+use crate::state::insight::{figures, fullest};
 
 #[derive(Clone, Copy)]
 pub(super) struct Column {
@@ -77,6 +77,8 @@ pub(super) struct Sample {
     pub total: Rates,
     /// Hosts, clients and prefixes.
     pub tables: [Table; 3],
+    /// The fullest first. Their names are not printable yet.
+    pub allowances: Vec<Allowance>,
 }
 
 impl Sample {
@@ -87,6 +89,7 @@ impl Sample {
             problems,
             total: Rates::default(),
             tables: Default::default(),
+            allowances: allowances(responses),
         };
         for response in responses {
             let seconds = response.window_microseconds.max(1) as f64 / 1e6;
@@ -113,6 +116,15 @@ impl Sample {
         sample.problems.extend(differing_settings(responses));
         sample
     }
+}
+
+/// Each quota and limit with its highest use on any member.
+fn allowances(responses: &[&ActivityResponse]) -> Vec<Allowance> {
+    let mut rows = Vec::from_iter(responses.iter().flat_map(|it| &it.allowances));
+    rows.sort_by_key(|row| row.used);
+    let highest =
+        BTreeMap::from_iter(rows.into_iter().map(|row| ((&row.prefix, &row.user, &row.resource), row)));
+    fullest(highest.into_values().cloned(), usize::MAX)
 }
 
 /// A line for each flag on which the members disagree with each other or with the cluster. The rarest value comes first.

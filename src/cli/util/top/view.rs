@@ -1,6 +1,7 @@
 //! A sample as lines of text.
 
 use super::sample::{COLUMNS, Member, Rates, Sample, Subject, Unit};
+use crate::cli::util::allowances;
 use crate::cli::util::report::{aligned, count, fitted};
 use crate::os::Line;
 use crate::state::insight::size;
@@ -47,6 +48,9 @@ impl View {
         ];
         lines.extend(members(&sample.members));
         lines.extend(sample.problems.iter().take(height / 6).map(|problem| plain(format!("! {problem}"))));
+        let shown = &sample.allowances[..sample.allowances.len().min(self.limit).min(height / 8)];
+        let rows = allowances::table(shown).into_iter().enumerate();
+        lines.extend(rows.map(|(at, text)| Line { text, is_heading: at == 0 }));
         let mut tables = sample.tables.each_ref().map(|table| table.first(self.column, self.limit));
         let room = height.saturating_sub(lines.len() + 2 * tables.len());
         while tables.iter().map(Vec::len).sum::<usize>() > room {

@@ -90,6 +90,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Meta, CodecError> {
         level: old.level,
         downgrade: None,
         safeguards: Default::default(),
+        rules: Default::default(),
         lease_clock: old.lease_clock,
         lease_term: old.lease_term,
         sum: convert_sum(old.sum, &members, &retries),

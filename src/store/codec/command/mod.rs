@@ -14,6 +14,7 @@ use crate::types::{AlarmChange, Command, CompactionRequest, DowngradeStep, Lease
 use super::CodecError;
 use super::auth::AuthCommandV1;
 use super::mirror::{Mirror, mirror};
+use super::rules::RuleChangeV1;
 use super::settings::RecordV1;
 use super::wire_types::{AlarmV1, ClusterVersionV1, MemberV1};
 
@@ -60,6 +61,8 @@ enum CommandV1<'a> {
         clock_us: u64,
         by: u64,
     },
+    #[serde(borrow)]
+    Rule(Box<RuleChangeV1<'a>>),
 }
 
 mirror! {
@@ -114,6 +117,7 @@ impl<'a> CommandV1<'a> {
             Command::RaiseLevel(level) => CommandV1::RaiseLevel(*level),
             Command::Alarm(change) => CommandV1::Alarm(AlarmChangeV1::of(change)),
             Command::Downgrade(step) => CommandV1::Downgrade(DowngradeStepV1::of(step)),
+            Command::Rule(change) => CommandV1::Rule(Box::new(RuleChangeV1::of(change))),
             Command::Settings(record) => CommandV1::Settings(Box::new(RecordV1::of(record))),
             Command::RaiseRevision(Raise { clock_us, by }) => {
                 CommandV1::RaiseRevision { clock_us: *clock_us, by: *by }
@@ -147,6 +151,7 @@ impl<'a> CommandV1<'a> {
             CommandV1::RaiseLevel(level) => Command::RaiseLevel(level),
             CommandV1::Alarm(change) => Command::Alarm(change.restore()),
             CommandV1::Downgrade(step) => Command::Downgrade(step.restore()),
+            CommandV1::Rule(change) => Command::Rule(Box::new(change.restore())),
             CommandV1::Settings(record) => Command::Settings(Box::new(record.restore())),
             CommandV1::RaiseRevision { clock_us, by } => Command::RaiseRevision(Raise { clock_us, by }),
         })
