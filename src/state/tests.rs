@@ -15,6 +15,7 @@ mod growth;
 mod kv;
 mod leases;
 mod preview;
+mod quotas;
 mod random;
 mod restore;
 mod retries;

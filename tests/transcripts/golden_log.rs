@@ -9,7 +9,8 @@ use etched::internals::envelope;
 use etched::types::{
     Access, Alarm, AlarmCause, AlarmChange, AlarmKind, AuthCommand, Caller, ClusterSettings, ClusterVersion,
     Command, CompactionRequest, DeleteRangeRequest, DowngradeStep, Envelope, Error, KeyRange, LeaseTick,
-    Member, MemberChange, Permission, PutRequest, Raise, RequestId, RequestOp, SettingsRecord, TxnRequest,
+    Member, MemberChange, Permission, PutRequest, Raise, RequestId, RequestOp, RuleChange, SettingsRecord,
+    Standing, TxnRequest,
 };
 
 #[test]
@@ -30,6 +31,11 @@ fn the_log_of_level_4_leads_to_the_same_state() {
 #[test]
 fn the_log_of_level_5_leads_to_the_same_state() {
     check("level-5.log", level_5);
+}
+
+#[test]
+fn the_log_with_rules_leads_to_the_same_state() {
+    check("level-5-rules.log", rules);
 }
 
 /// Applies the log in `tests/data`. Its last line is the digest of the state. A missing log is written; a log that
@@ -189,4 +195,39 @@ fn level_5() -> Vec<Command> {
         Command::RaiseRevision(Raise { clock_us: 12_345, by: 1 }),
         put("numbered"),
     ]
+}
+
+/// Nested quotas that refuse some puts, before and after a compaction, and the limits of a user.
+fn rules() -> Vec<Command> {
+    let put = |number: u8| {
+        Command::Put(PutRequest {
+            key: vec![b'a', b'a' + number % 2, number % 3].into(),
+            ..PutRequest::default()
+        })
+    };
+    let rule = |change| Command::Rule(Box::new(change));
+    let (user, standing) = ("ann".to_owned(), Some(Standing::ReadOnly));
+    let mut commands = vec![
+        Command::RaiseLevel(5),
+        put(0),
+        rule(RuleChange::Quota { prefix: b"a".to_vec(), bytes: Some(1000), keys: None }),
+        rule(RuleChange::Quota { prefix: b"ab".to_vec(), bytes: None, keys: Some(1) }),
+        Command::Auth(AuthCommand::UserAdd {
+            name: user.clone(),
+            password_hash: Vec::new(),
+            no_password: true,
+        }),
+        rule(RuleChange::Limits {
+            user,
+            requests: Some(1),
+            bytes: Some(2),
+            leases: Some(3),
+            watchers: Some(4),
+            standing,
+        }),
+    ];
+    commands.extend((0..12).map(put));
+    commands.push(Command::Compaction(CompactionRequest { revision: 7, physical: false }));
+    commands.extend((0..12).map(put));
+    commands
 }

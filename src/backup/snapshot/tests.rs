@@ -54,6 +54,33 @@ fn read(file: &[u8]) -> Content {
 }
 
 #[test]
+fn quotas_and_limits_survive_a_restore() {
+    use crate::types::{AuthCommand, RuleChange, Standing};
+    let mut state = State::new();
+    state.raise_level(crate::types::limits::MAX_LEVEL);
+    put(&mut state, "a/1", "v", 0);
+    let add = AuthCommand::UserAdd { name: "ann".into(), password_hash: Vec::new(), no_password: true };
+    apply(&mut state, Command::Auth(add));
+    let (requests, standing) = (Some(5), Some(Standing::ReadOnly));
+    let limits = RuleChange::Limits {
+        user: "ann".into(),
+        requests,
+        bytes: None,
+        leases: None,
+        watchers: None,
+        standing,
+    };
+    for change in [limits, RuleChange::Quota { prefix: b"a/".to_vec(), bytes: None, keys: Some(1) }] {
+        apply(&mut state, Command::Rule(Box::new(change)));
+    }
+    let mut restored = read(&file_of(&state)).into_state(members()).expect("a valid state");
+    let rules = restored.meta().rules;
+    assert_eq!((rules.quotas.len(), rules.users.len(), &rules), (1, 1, &state.meta().rules));
+    put(&mut restored, "a/2", "v", 0);
+    assert_eq!(restored.revision(), 2, "the quota is full");
+}
+
+#[test]
 fn alarms_are_in_the_file_and_end_with_a_restore() {
     let mut state = State::new();
     let alarm = Alarm { kind: AlarmKind::CORRUPT, member: 300, cause: AlarmCause::Operator };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::state::insight::history::Author;
 use crate::state::insight::pb::Moment;
-use crate::store::codec::journal::{Block, Note};
+use crate::store::codec::journal::{BLOCK_ROOM, Block, Note};
 
 #[derive(Default)]
 pub(super) struct Notes {
@@ -55,7 +55,7 @@ impl Notes {
         let slot = self.free_slots.pop_first().unwrap_or(self.blocks.len());
         let block = Block { first_revision: revision, base_ms: time_ms.unwrap_or(0), ..Block::default() };
         self.blocks.push_back((slot, Arc::new(block)));
-        self.room = knob!(Block::ROOM, 1000);
+        self.room = knob!(BLOCK_ROOM, 400);
         self.append(author, time_ms, &user_name).expect("an empty block takes any note");
     }
 

@@ -64,7 +64,7 @@ proptest! {
             let whole = usage(&state.view(), &Grouping::default());
             prop_assert_eq!(whole.total.map(total_bytes), Some(whole.db_size - EMPTY_STORE_BYTES));
         }
-        let grouping = Grouping { prefix: prefix.into(), depth, limit, separator: b'/' };
+        let grouping = Grouping { prefix: prefix.into(), depth, limit, ..Grouping::default() };
         let (rows, mut expected) = (usage(&state.view(), &grouping).prefixes, model(&state, &grouping));
         prop_assert_eq!(rows.len(), limit.min(expected.len()));
         for (at, row) in rows.iter().enumerate() {

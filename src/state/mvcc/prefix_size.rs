@@ -52,7 +52,7 @@ impl PrefixSize {
             let bytes = record_bytes(ended);
             self.dead.insert(revision, self.dead_at(revision) + bytes);
             // A tombstone of this revision has made the only later entry.
-            if let Some((&later, &sum)) = self.dead.get_max().filter(|(later, _)| *later > revision) {
+            if let Some(&(later, sum)) = self.dead.get_max().filter(|(later, _)| *later > revision) {
                 self.dead.insert(later, sum + bytes);
             }
         }

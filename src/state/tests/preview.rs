@@ -2,10 +2,11 @@
 
 use proptest::prelude::*;
 
+use super::quotas::quota;
 use super::random::command;
 use super::*;
 use crate::state::{Preview, ReadSet};
-use crate::types::limits::MAX_TICK_EXPIRED_KEYS;
+use crate::types::limits::{MAX_LEVEL, MAX_TICK_EXPIRED_KEYS};
 use crate::types::{
     Compare, CompareResult, CompareTarget, KeyValue, KeyValueFields, LeaseTick, RangeResponse, Reads,
     RequestOp, ResponseOp, TxnRequest, TxnResponse,
@@ -34,6 +35,7 @@ fn any_command() -> impl Strategy<Value = Command> {
     let key = || prop::sample::select(&KEYS[..]);
     prop_oneof![
         6 => command(),
+        1 => (key(), 0..2_u64, 200..900_u64).prop_map(|(key, keys, bytes)| quota(key, Some(bytes), Some(keys + 1))),
         1 => key().prop_map(|key| Command::Put(PutRequest { lease: 3, ..put_request(key, "v") })),
         1 => key().prop_map(|key| Command::Put(PutRequest { prev_kv: true, ..put_request(key, "v") })),
         1 => (key(), key(), key()).prop_map(|(a, b, c)| {
@@ -115,8 +117,9 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn agrees_with_the_real_state(commands in prop::collection::vec(any_command(), 1..80)) {
+    fn agrees_with_the_real_state(commands in prop::collection::vec(any_command(), 1..80), level in 1..=MAX_LEVEL + 3) {
         let (mut state, mut previews) = (State::new(), Vec::<(Preview, Applied)>::new());
+        state.raise_level(level.min(MAX_LEVEL));
         for envelope in commands.into_iter().map(envelope) {
             previews = previews.into_iter().filter_map(|(preview, _)| preview.then(&envelope)).collect();
             let new = begin(&state, &envelope);
@@ -125,6 +128,20 @@ proptest! {
             previews.iter().for_each(|preview| assert_exact(preview, &state, (&envelope, &applied)));
         }
     }
+}
+
+#[test]
+fn only_the_quota_of_the_deleted_keys_stops_a_preview() {
+    let mut state = State::new();
+    state.raise_level(MAX_LEVEL);
+    for command in [quota("a", None, Some(9)), quota("b", None, Some(3))] {
+        apply(&mut state, command);
+    }
+    ["b1", "b2", "b3"].into_iter().for_each(|key| _ = put(&mut state, key, "v"));
+    let (preview, _) =
+        begin(&state, &envelope(Command::DeleteRange(delete_request("b1", "b4")))).expect("a preview");
+    let goes_on = |key| preview.clone().then(&envelope(Command::Put(put_request(key, "v")))).is_some();
+    assert_eq!(["a", "b5", "c"].map(goes_on), [true, false, true]);
 }
 
 #[test]

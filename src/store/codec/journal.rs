@@ -12,6 +12,8 @@ pub(crate) const SLOT_BYTES: usize = 4096;
 const HEAD_BYTES: usize = 40;
 const AUTHOR_BYTES: usize = 24;
 const NOTE_BYTES: usize = 7;
+/// The room for authors and notes.
+pub(crate) const BLOCK_ROOM: usize = SLOT_BYTES - HEAD_BYTES;
 
 /// The notes of consecutive revisions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,9 +35,6 @@ pub(crate) struct Note {
 }
 
 impl Block {
-    /// The room in an empty slot.
-    pub const ROOM: usize = SLOT_BYTES - HEAD_BYTES;
-
     /// The room that a note takes, together with a new author if it has one, whose user has this name.
     pub fn room_for(new_user: Option<&str>) -> usize {
         NOTE_BYTES + new_user.map_or(0, |name| AUTHOR_BYTES + name.len())

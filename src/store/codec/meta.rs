@@ -221,7 +221,7 @@ mod tests {
     use super::*;
     use crate::types::{
         Access, Alarm, AlarmCause, AlarmKind, ClusterVersion, Downgrade, KeyRange, Member, Outcome,
-        Permission, RetryRecord, Role, User,
+        Permission, Quota, RetryRecord, Role, Standing, User, UserLimits,
     };
 
     fn users() -> AuthRecord {
@@ -249,6 +249,23 @@ mod tests {
         let parts: Vec<Vec<u8>> = frames(CHECKPOINT_KINDS, &meta, length - 1).collect();
         assert_eq!((parts.len(), decode(&parts.concat())), (3, Ok(meta)));
         assert!(decode(&parts[..2].concat()).is_err() && decode(&parts[1..].concat()).is_err());
+    }
+
+    #[test]
+    fn rules_follow_all_other_parts() {
+        let rules = Rules {
+            quotas: vec![(b"a".to_vec(), Quota { bytes: 5, keys: 6 })],
+            users: vec![(
+                "u".into(),
+                UserLimits { requests: 1, bytes: 2, leases: 3, watchers: 4, standing: Standing::ReadOnly },
+            )],
+            lease_owners: vec![(-1, "u".into())],
+        };
+        let state = StateMeta { rules, ..crate::state::State::new().meta() };
+        let meta = Meta { applied: LogPosition::default(), membership: Bytes::new(), state, rows: 0 };
+        let bytes = encode(&meta);
+        assert!(bytes.ends_with(&[1, 1, b'a', 5, 6, 1, 1, b'u', 1, 2, 3, 4, 1, 1, 1, 1, b'u']), "{bytes:?}");
+        assert_eq!(decode(&bytes), Ok(meta));
     }
 
     #[test]

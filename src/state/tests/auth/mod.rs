@@ -1,6 +1,7 @@
 //! User and role commands, and the permission checks of commands and reads.
 
 mod large;
+mod limits;
 mod random;
 
 use super::{apply, range_of as range};

@@ -76,7 +76,24 @@ fn all_commands() -> Vec<Command> {
     .chain(alarm_changes().into_iter().map(Command::Alarm))
     .chain(downgrade_steps().map(Command::Downgrade))
     .chain([Command::RaiseRevision(crate::types::Raise { clock_us: 1 << 50, by: 7 })])
+    .chain(rule_changes().map(|change| Command::Rule(Box::new(change))))
     .collect()
+}
+
+fn rule_changes() -> [crate::types::RuleChange; 2] {
+    use crate::types::{RuleChange, Standing};
+    let (requests, bytes, leases, watchers) = (Some(1), Some(2), None, Some(4));
+    [
+        RuleChange::Quota { prefix: b"a/".to_vec(), bytes: Some(300), keys: None },
+        RuleChange::Limits {
+            user: "ann".into(),
+            requests,
+            bytes,
+            leases,
+            watchers,
+            standing: Some(Standing::Suspended),
+        },
+    ]
 }
 
 fn downgrade_steps() -> [DowngradeStep; 3] {
