@@ -305,7 +305,9 @@ impl EtcdMember {
         sink: Option<&mut dyn RecordSink>,
     ) -> Result<(Content, Originals), String> {
         let read = |file: &InputFile<_>| Content::read_into(&file.with_progress(), Some(file.values()), sink);
-        with_frozen(host, &self.database_path, &self.frozen, read)
+        let (content, originals) = with_frozen(host, &self.database_path, &self.frozen, read)?;
+        // etcd keeps those of a snapshot that it has restored, but its log has not obeyed them.
+        Ok((Content { rules: Default::default(), ..content }, originals))
     }
 
     /// The state after the log, and its revision at the commit index.

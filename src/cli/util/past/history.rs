@@ -21,11 +21,23 @@ use crate::types::KeyRange;
 /// The bounds that `--since` and `--until` set.
 type Bounds = [Option<Point>; 2];
 
+fn bounds<R: Runtime>(given: &Given) -> Result<Bounds, String> {
+    match [Point::of::<R>(given, "since")?, Point::of::<R>(given, "until")?] {
+        [Some(Point::Revision(since)), Some(Point::Revision(until))]
+        | [Some(Point::Time(since)), Some(Point::Time(until))]
+            if since > until =>
+        {
+            Err("--since is later than --until; swap them".to_owned())
+        }
+        bounds => Ok(bounds),
+    }
+}
+
 /// The text to print. Errors: one line with the remedy.
 pub(in crate::cli::util) async fn run<H: UtilHost>(host: &H, mut given: Given) -> Result<String, String> {
     add_variables(host, &mut given);
-    let (KeyRange { key, range_end }, is_json) = (Keys::of(&given)?.range(), is_json(&given)?);
-    let bounds = [Point::of::<H::Runtime>(&given, "since")?, Point::of::<H::Runtime>(&given, "until")?];
+    let (keys, bounds, is_json) = (Keys::of(&given)?, bounds::<H::Runtime>(&given)?, is_json(&given)?);
+    let KeyRange { key, range_end } = keys.range();
     let [first_revision, last_revision] = bounds.map(|point| point.and_then(Point::revision).unwrap_or(0));
     let limit = given.parsed::<NonZeroU32>("limit", "a positive integer")?.map_or(0, u32::from);
     let deletes_only = given.is_on("deletes")?;
@@ -56,7 +68,7 @@ pub(in crate::cli::util) async fn run<H: UtilHost>(host: &H, mut given: Given) -
         found.writes.splice(..0, past.writes);
         found.more = found.writes.drain(..found.writes.len().saturating_sub(inquiry.limit)).count() > 0;
     }
-    Ok(if is_json { format!("{}\n", json(&found)) } else { text(&found, is_complete) })
+    Ok(if is_json { format!("{}\n", json(&found)) } else { text(&found, is_complete, keys.hint()) })
 }
 
 /// Also returns whether nothing that was asked for is compacted. Where a time has no exact revision, it lists more.
@@ -103,7 +115,7 @@ fn json(found: &HistoryResponse) -> Value {
     json!({ "writes": writes, "first_revision": found.first_revision, "more": found.more })
 }
 
-fn text(found: &HistoryResponse, is_complete: bool) -> String {
+fn text(found: &HistoryResponse, is_complete: bool, hint: &str) -> String {
     let cells = |write: &Write| {
         let cause = cause_name(write.cause());
         let name = |name: &str| printable(if name.is_empty() { cause.map_or("?", |_| "-") } else { name });
@@ -121,7 +133,7 @@ fn text(found: &HistoryResponse, is_complete: bool) -> String {
     let heading =
         ["TIME", "REVISION", "USER", "MEMBER", "CAUSE", "PUTS", "DELETES", "FIRST KEY"].map(str::to_owned);
     let mut lines = match found.writes.is_empty() {
-        true => vec!["No write was found.".to_owned()],
+        true => vec![format!("No write was found.{hint}")],
         false => aligned(
             &Vec::from_iter([heading].into_iter().chain(found.writes.iter().map(cells))),
             &[0, 2, 3, 4, 7],

@@ -26,6 +26,11 @@ impl Keys {
         }
     }
 
+    /// A sentence for a result that is empty, perhaps because the operator has meant a prefix.
+    pub fn hint(&self) -> &'static str {
+        if self.is_prefix { "" } else { " This was one key; for all that begin with it, use --prefix." }
+    }
+
     pub fn range(&self) -> KeyRange {
         if self.is_prefix { KeyRange::of_prefix(&self.name) } else { KeyRange::single(self.name.clone()) }
     }
@@ -38,14 +43,25 @@ pub(super) enum Point {
     Time(i64),
 }
 
+/// A positive duration in Go's syntax, or a number of days such as `2d`. A minus sign means the same.
+fn age_ms(text: &str) -> Option<i64> {
+    let text = text.strip_prefix('-').unwrap_or(text);
+    let age = match text.strip_suffix('d') {
+        Some(days) => duration::parse(&format!("{}h", days.parse::<u32>().ok()?))? * 24,
+        None => duration::parse(text)?,
+    };
+    i64::try_from(age.as_millis()).ok().filter(|age_ms| *age_ms > 0)
+}
+
 impl Point {
     /// The value of a flag: a revision, a time or an age.
     pub fn of<R: Runtime>(given: &Given, name: &str) -> Result<Option<Point>, String> {
         let Some(text) = given.text(name) else { return Ok(None) };
-        let age = duration::parse(text.strip_prefix('-').unwrap_or(text)).filter(|age| !age.is_zero());
-        let age_ms = age.and_then(|age| i64::try_from(age.as_millis()).ok());
-        match (backup::target(text), age_ms) {
+        match (backup::target(text), age_ms(text)) {
             (Ok(Target::Revision(revision)), _) => Ok(Some(Point::Revision(revision))),
+            (Ok(Target::Time(time_ms)), _) if time_ms > R::wall_time().milliseconds() && name != "until" => {
+                Err(format!("--{name} is {text}, which is in the future; check the time zone"))
+            }
             (Ok(Target::Time(time_ms)), _) => Ok(Some(Point::Time(time_ms))),
             (_, Some(age_ms)) => Ok(Some(Point::Time(R::wall_time().milliseconds().saturating_sub(age_ms)))),
             (_, None) => Err(format!(
@@ -60,5 +76,16 @@ impl Point {
 
     pub fn time_ms(self) -> Option<i64> {
         if let Point::Time(time_ms) = self { Some(time_ms) } else { None }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ages_are_read_as_people_write_them() {
+        assert_eq!(["30m", "-1h30m", "2d"].map(age_ms), [1_800_000, 5_400_000, 172_800_000].map(Some));
+        assert_eq!(["", "0", "0s", "d", "1h2d", "-5", "yesterday"].map(age_ms), [None; 7]);
     }
 }

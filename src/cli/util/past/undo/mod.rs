@@ -20,7 +20,7 @@ use crate::cli::util::host::UtilHost;
 use crate::cli::util::link::Link;
 use crate::cli::util::report::{is_json, key_bytes, printable};
 use crate::cli::util::{DumpError, backup};
-use crate::runtime::{Runtime, WallTime};
+use crate::runtime::Runtime;
 use crate::types::KeyRange;
 
 /// The flags for the other cluster, and those that they stand for. It gets none of this cluster's credentials.
@@ -74,10 +74,6 @@ impl Order {
 
 fn goal<R: Runtime>(given: &Given) -> Result<Goal, String> {
     match (Point::of::<R>(given, "at")?, given.text("revert")) {
-        (Some(Point::Time(time_ms)), None) if time_ms > R::wall_time().milliseconds() => Err(format!(
-            "--at is {}, which is in the future; check the time zone",
-            WallTime::from_milliseconds(time_ms)
-        )),
         (Some(point), None) => Ok(Goal::At(point)),
         (None, Some(text)) => {
             let (first, last) = text.split_once('-').unwrap_or((text, text));
@@ -130,7 +126,8 @@ pub(in crate::cli::util) async fn run<H: UtilHost>(
         }
         (None, None) => Source::history(&link, &range, order.goal).await?,
     };
-    let (revision, doubts) = (past.revision, std::mem::take(&mut past.doubts));
+    let (revision, mut doubts) = (past.revision, std::mem::take(&mut past.doubts));
+    doubts.extend((revision == 1).then(|| "At revision 1, the cluster was still empty.".to_owned()));
     let (prefixes, choices) = ([order.from.name.clone(), order.to.name.clone()], order.choices);
     let present = Cursor::live(&link, order.to.range(), 0);
     let differences = plan::compare(past, present, prefixes.each_ref().map(|it| it.len()), choices).await?;
@@ -158,8 +155,10 @@ pub(in crate::cli::util) async fn run<H: UtilHost>(
     }
     let end = match (order.is_json, order.is_confirmed) {
         (true, _) => format!("{}\n", report::json(&plan, revision, order.is_confirmed, writer.written)),
-        (false, true) => report::outcome(&plan, writer.written),
-        (false, false) if plan.steps.is_empty() => "There is nothing to write.\n".to_owned(),
+        (false, true) => report::outcome(&plan, writer.written, order.from.hint()),
+        (false, false) if plan.steps.is_empty() => {
+            format!("There is nothing to write.{}\n", order.from.hint())
+        }
         (false, false) => {
             format!("Nothing was written. To do so, run this with {} --yes.\n", pinned(order.goal, revision))
         }

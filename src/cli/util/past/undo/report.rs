@@ -55,9 +55,9 @@ pub(super) fn preview(plan: &Plan, prefix: &[u8], choices: Choices) -> String {
     lines.iter().map(|line| format!("  {}\n", line.trim_end())).collect()
 }
 
-/// What has changed.
-pub(super) fn outcome(plan: &Plan, written: Option<(i64, i64)>) -> String {
-    let Some((first, last)) = written else { return "Nothing was written.\n".to_owned() };
+/// What has changed. `hint` follows if that is nothing.
+pub(super) fn outcome(plan: &Plan, written: Option<(i64, i64)>, hint: &str) -> String {
+    let Some((first, last)) = written else { return format!("Nothing was written.{hint}\n") };
     format!(
         "Keys restored: {}. Removed: {}. Written since: {}.\nTo take this back, undo the written keys with --revert={first}-{last}.\n",
         count(plan.counts.restored),

@@ -178,7 +178,9 @@ impl<'a, R: Runtime> Source<'a, R> {
             (Source::Backup(archive, values), record) => {
                 let record = record.expect("records of a backup are kept, because they hold no large value");
                 values.fill(archive, std::slice::from_ref(record)).await?;
-                copy(record).inspect(|_| record.evict())
+                let value = copy(record);
+                record.place().inspect(|_| record.evict());
+                value
             }
         }
     }
