@@ -126,8 +126,10 @@ impl<'a, R: Runtime> Source<'a, R> {
             Goal::Revert(first, last) => (first - 1, Some(last)),
         };
         let cursor = |revision| Cursor::live(link, range.clone(), revision);
-        let past =
+        let mut past =
             Past { revision, wanted: cursor(revision), mistaken: last.map(cursor), doubts: Vec::new() };
+        // A revision that does not exist yet is then reported as the operator has typed it.
+        past.mistaken.as_mut().unwrap_or(&mut past.wanted).fill().await?;
         Ok((Source::History(link, revision), past))
     }
 
