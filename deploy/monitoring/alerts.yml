@@ -26,6 +26,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota."
           description: "'etched util du' shows what fills the store. Compact, delete keys, or raise --quota-backend-bytes."
+      - alert: EtchedTenantNearLimit
+        expr: max without (instance, pod) (etched_tenant_usage / (etched_tenant_limit > 0)) > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ if $labels.user }}User {{ $labels.user }}{{ else }}Prefix {{ $labels.prefix }}{{ end }} uses {{ $value | humanizePercentage }} of its allowed {{ $labels.resource }}."
+          description: "Beyond that, its requests fail. 'etched util quota list' and 'etched util limit list' show the figures. Only a compaction frees the bytes of a prefix."
       - alert: EtchedDiskLow
         expr: etched_disk_free_bytes < 2 * etched_disk_reserve_bytes
         for: 5m

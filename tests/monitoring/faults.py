@@ -187,6 +187,33 @@ def quota_is_exhausted(cluster: Cluster) -> Iterator[None]:
     keep_writing(cluster, member, 20_000, 0.1)
 
 
+@fires("EtchedTenantNearLimit")
+def prefix_nears_its_quota(cluster: Cluster) -> Iterator[None]:
+    """A quota of 0 closes a prefix on purpose, and is no reason for an alert."""
+    (member,) = cluster.start(1)
+    for name in ["closed/key", *(f"tenant/{number}" for number in range(8))]:
+        member.put(name, "")
+    for prefix, keys in [("closed/", 0), ("tenant/", 10)]:
+        run(cluster.etched, "util", "quota", "set", prefix, f"--keys={keys}", f"--endpoints={member.url}")
+    yield
+    member.put("tenant/8", "")
+
+
+@fires("EtchedTenantNearLimit")
+def user_nears_its_limit(cluster: Cluster) -> Iterator[None]:
+    (member,) = cluster.start(1, "--bcrypt-cost=4")
+    for name in ["root", "tenant"]:
+        member.call("auth/user/add", name=name, password="secret")
+    member.call("auth/role/add", name="root")
+    member.call("auth/user/grant", user="root", role="root")
+    run(cluster.etched, "util", "limit", "set", "tenant", "--leases=10", f"--endpoints={member.url}")
+    member.call("auth/enable")
+    member.login("tenant", "secret")
+    yield
+    for _ in range(9):
+        member.call("lease/grant", TTL=3600)
+
+
 @fires("EtchedMemoryLow EtchedWaitsForMemory", allows="EtchedNoSpace EtchedBudgetExhausted")
 def memory_runs_out(cluster: Cluster) -> Iterator[None]:
     cluster.start(3)
