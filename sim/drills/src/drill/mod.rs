@@ -118,6 +118,7 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
         Drill::Growth => exercises! { "cluster:bounded-growth": growth::compare; },
         Drill::Startup => startup_exercises(),
         Drill::Scaling => scaling_exercises(),
+        Drill::Tenants => tenant_exercises(),
         Drill::Storage => storage_exercises(),
         Drill::Memory => exercises! {
             "cluster:memory-limit": memory::large_values, memory::old_views, memory::small_values;
@@ -213,6 +214,17 @@ fn scaling_exercises() -> Vec<Exercise> {
     }
 }
 
+fn tenant_exercises() -> Vec<Exercise> {
+    use startup::tenants::{history, limits, quotas, roles, undo};
+    exercises! {
+        "kv:prefix-quota": quotas::random_writes, quotas::large_deletes;
+        "auth:user-limits": limits::rates, limits::numbers, limits::access;
+        "auth:operator-roles": roles::operators, roles::tenants;
+        "kv:write-history": history::random_queries, history::log_lines;
+        "kv:undo": undo::random_undos, undo::interruptions;
+    }
+}
+
 /// The names of the exercises of `drill`.
 pub fn exercise_names(drill: Drill) -> Vec<&'static str> {
     exercises(drill).iter().map(|exercise| exercise.name).collect()
@@ -222,6 +234,10 @@ pub fn exercise_names(drill: Drill) -> Vec<&'static str> {
 pub fn start(context: &RunContext, cluster: &Cluster, plan: &Plan, drill: Drill) -> Clients {
     let mut exercises = exercises(drill);
     exercises.retain(|it| plan.exercises.is_empty() || plan.exercises.iter().any(|name| name == it.name));
+    if drill == Drill::Tenants && plan.exercises.is_empty() {
+        // Each starts a cluster of its own, so four seeds share them.
+        exercises = exercises.into_iter().skip((context.world.seed() % 4) as usize).step_by(4).collect();
+    }
     let (cluster, shape) = (cluster.clone(), plan.cluster.clone());
     start_only_client(context, |context, node, number| async move {
         let mut examiner = Examiner::new(&context, &cluster, shape, node, number);

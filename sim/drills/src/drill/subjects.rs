@@ -21,6 +21,8 @@ pub const ALL: &[(&str, &str)] = &[
     ("peer_snapshots::defects", "a snapshot cannot build on what the member holds"),
     ("placement::partial_partition", "a leader hands over to a better one"),
     ("placement::priority", "a leader hands over to a better one"),
+    ("quotas::large_deletes", "a large delete is applied on another thread"),
+    ("quotas::random_writes", "a leader sends the end of a snapshot"),
     ("rebuilds::corrupt_files", "a start rebuilds corrupt files"),
     ("rebuilds::deposed_leader", "a rebuilt checkpoint replaces the end of the log"),
     ("renewals::mass_expiry", "a keep-alive arrives after the end of a lease that waits for its expiry"),

@@ -44,6 +44,8 @@ pub enum Drill {
     Growth,
     /// Further processes that follow `--members-file`.
     Scaling,
+    /// Further processes with quotas, limits, history and undo.
+    Tenants,
 }
 
 impl Drill {
@@ -54,7 +56,8 @@ impl Drill {
             | Drill::Limits
             | Drill::Startup
             | Drill::Growth
-            | Drill::Scaling => 1,
+            | Drill::Scaling
+            | Drill::Tenants => 1,
             _ => 3,
         }
     }
@@ -67,6 +70,7 @@ impl Drill {
             Drill::Memory | Drill::Age => shape.memory_bytes.is_some(),
             Drill::Api | Drill::Storage | Drill::Conditions | Drill::Growth | Drill::Scaling => true,
             Drill::Protocol | Drill::Outages | Drill::Repairs | Drill::Replicas | Drill::Startup => true,
+            Drill::Tenants => true,
         };
         has_settings && shape.members == self.members()
     }
@@ -132,7 +136,7 @@ impl Drill {
             }
             Drill::Outages => optional.push(("enable-distributed-tracing", "true".to_owned())),
             Drill::Api | Drill::Alarms | Drill::Repairs | Drill::Storage | Drill::Growth => {}
-            Drill::Startup | Drill::Scaling => {}
+            Drill::Startup | Drill::Scaling | Drill::Tenants => {}
             Drill::Conditions => shape.segment_bytes = 1 << 20,
             Drill::Age => {
                 (shape.memory_bytes, shape.segment_bytes) = (Some(256 << 20), 64 << 10);

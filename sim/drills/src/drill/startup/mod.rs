@@ -16,5 +16,6 @@ pub mod salvage;
 pub mod scaling;
 pub mod settings;
 pub mod starts;
+pub mod tenants;
 pub mod volumes;
 pub mod writer;
