@@ -64,6 +64,7 @@ SUITES = [
     *also_with_threads(Suite("apiserver", 30, ["tests/kubernetes/apiserver {etched}"], KUBERNETES)),
     Suite("apiserver-distant", 30, ["tests/kubernetes/distant {etched}"], KUBERNETES),
     Suite("apiserver-takeover", 30, ["tests/kubernetes/apiserver {etched} " + ETCDS[-1]], KUBERNETES | ETCD),
+    Suite("tenants", 45, ["tests/tenants/run {etched}"], KUBERNETES | ETCD | apt("openssl", "openssl")),
     Suite("with-etcd", 45, ["tests/runbooks/with-etcd {etched} " + " ".join(ETCDS)], EVERY_ETCD),
     Suite("clients", 30, ["tests/clients/run {etched}"], GO | pip("etcd3gw")),
     Suite("vitess", 30, ["tests/clients/vitess {etched}"], module(programs.VITESS)),
