@@ -86,6 +86,16 @@ func passwordRows() []row {
 		simple("Change a hashed password", 150, func(c *client, _ int) {
 			must(c.UserChangePassword(c.ctx, &pb.AuthUserChangePasswordRequest{Name: c.name(0), HashedPassword: cheapHash}))
 		}).after(withUser),
+		simple("Limit a user, list the limits and remove them", 40, func(c *client, _ int) {
+			limit := func(amount, access string) {
+				c.invoke("/etchedpb.Tenants/SetLimits", fmt.Sprintf(`{"user": %q, "access": %q, "requests": %s, "bytes": %[3]s, "leases": %[3]s, "watchers": %[3]s}`,
+					c.name(0), access, amount))
+			}
+			limit("100", "READ_ONLY")
+			limit("100", "SUSPENDED")
+			c.invoke("/etchedpb.Tenants/List", "{}")
+			limit(unlimited, "FULL")
+		}).after(withUser).etchedOnly(),
 		simple("Disable and enable authentication", 40, func(c *client, _ int) {
 			must(c.AuthDisable(c.ctx, &pb.AuthDisableRequest{}))
 			must(c.AuthEnable(c.ctx, &pb.AuthEnableRequest{}))

@@ -12,6 +12,9 @@ import (
 
 const stored = "/stored/"
 
+// The JSON value that removes a quota or limit.
+const unlimited = `"18446744073709551615"`
+
 // A store has nothing but the keys with the prefix `stored`.
 type store struct {
 	title                      string
@@ -144,6 +147,15 @@ func (s store) others() []row {
 		s.catchUp(max(1, s.count/20)).only(overJSON),
 		simple("Break down the space of "+s.title, s.count, func(c *client, _ int) {
 			c.invoke("/etchedpb.Insight/Usage", `{"grouping": {"prefix": "Lw==", "depth": 3, "separator": "Lw==", "limit": 10}}`)
+		}).etchedOnly(),
+		simple("List the writes of "+s.title, s.count, func(c *client, number int) {
+			c.invoke("/etchedpb.Insight/History", fmt.Sprintf(`{"key": "Lw==", "range_end": "MA==", "first_revision": 1, "last_revision": 1000000000,
+				"deletes_only": %t, "limit": 100, "times_ms": [1]}`, number%2 == 0))
+		}).etchedOnly(),
+		simple("Set and remove a quota on "+s.title, s.count, func(c *client, _ int) {
+			for _, limit := range []string{`"1000000000000"`, unlimited} {
+				c.invoke("/etchedpb.Tenants/SetQuota", fmt.Sprintf(`{"prefix": "Lw==", "bytes": %s, "keys": %[1]s}`, limit))
+			}
 		}).etchedOnly(),
 	}
 }
