@@ -179,7 +179,7 @@ async fn expect_rows(it: &Examiner, site: &Site, query: &Query, wrong_clock: Opt
         let right_clocks = witnesses.iter().filter(|member| Some(**member) != wrong_clock).count();
         let (early_ms, late_ms) = match is_archived {
             true if wrong_clock.is_none() => (MARK_MS, MARK_MS),
-            false if right_clocks >= 2 => (1, SPREAD_MS),
+            false if right_clocks >= 2 => (1, SETTLE_MS),
             _ => continue,
         };
         let bounds = shifted(*origin.time.start(), -i128::from(early_ms))
@@ -202,7 +202,7 @@ pub async fn log_lines(it: &mut Examiner) -> Checked {
             logged.extend((count == MANY_KEYS).then_some(site.store.revision()));
         }
     }
-    pause(SPREAD_MS).await;
+    pause(SETTLE_MS).await;
     let mut ids = Vec::new();
     for member in 0..3 {
         let status: pb::StatusResponse =

@@ -10,7 +10,7 @@ use sim_member::program::run_util;
 use sim_world::Files;
 
 use super::model::{VERSION_BYTES, list};
-use super::site::{SETTLE_MS, SPREAD_MS, Site, report};
+use super::site::{SETTLE_MS, Site, report};
 use super::workload::{self, any_prefix, any_write, bulk, compact, delete_all, disturb};
 use crate::drill::examiner::{Examiner, message, pause, put};
 
@@ -108,7 +108,7 @@ async fn fill(it: &mut Examiner, site: &mut Site) -> Checked {
 async fn expect_usage(it: &Examiner, site: &Site) -> Checked {
     site.expect_keys(it).await?;
     // `du` counts compacted versions until they are removed.
-    pause(SPREAD_MS).await;
+    pause(SETTLE_MS).await;
     let row = |(&(prefix, resource), limit): (&(&str, &str), &u64)| json!({"prefix": prefix, "resource": resource, "used": site.store.used(prefix, resource), "limit": limit});
     let expected = Vec::from_iter(site.store.quotas.iter().map(row));
     for (number, prefix) in workload::PREFIXES.into_iter().enumerate() {

@@ -20,9 +20,9 @@ use crate::drill::startup::program::Program;
 pub const NAMES: [&str; 3] = ["m1", "m2", "m3"];
 /// Each user has a role of its name, which may read and write this prefix.
 const USERS: [(&str, &str); 4] = [("root", "/"), ("ops", "/"), ("a", "/a/"), ("b", "/b/")];
-/// Time in which all running members apply what one has acknowledged.
+/// Time in which all running members apply a small change that one has acknowledged.
 pub const SPREAD_MS: u64 = 150;
-/// Longer than an election, and than an upload to the backup.
+/// Longer than an election, an upload to the backup, and the wait of a previewed write until it is applied.
 pub const SETTLE_MS: u64 = 700;
 
 /// Who has made a revision, and when.
@@ -128,7 +128,7 @@ impl Site {
     }
 
     pub async fn stop(&mut self, it: &Examiner, member: usize) -> Checked {
-        pause(SPREAD_MS).await;
+        pause(SETTLE_MS).await;
         self.down = Some(member);
         self.programs[member].stop(it).await
     }
