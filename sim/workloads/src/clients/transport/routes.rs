@@ -13,6 +13,7 @@ pub fn of(grpc_path: &str) -> Vec<String> {
             let path = name.replacen("/lease", "/", 1);
             return vec![format!("kv/{path}"), path];
         }
+        ("tenants", _) => name.replace("/set", "/"),
         ("cluster", _) => name.replace("member", "member/"),
         ("auth", "authenticate") => name,
         ("auth", "userchangepassword") => "auth/user/changepw".to_owned(),
