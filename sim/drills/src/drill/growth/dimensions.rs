@@ -98,7 +98,10 @@ async fn revoke_from(it: &Subject, first: i64) -> Done {
 }
 
 async fn add_leases(it: &mut Subject) -> Done {
-    grant_from(it, PLAIN_LEASES).await
+    grant_from(it, PLAIN_LEASES).await?;
+    // The leader returns a lease that nobody renews after 750 ms. Those ticks belong to the cost of adding it.
+    pause(1000).await;
+    Ok(())
 }
 
 async fn revoke_leases(it: &mut Subject) -> Done {
