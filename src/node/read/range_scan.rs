@@ -134,17 +134,23 @@ impl<R: Runtime> Node<R> {
         let confirmed = R::now();
         view.permit_range(context.login, &request.range)
             .inspect_err(|_| self.count_unread_range(false, begin))?;
-        let _scan = self.begin_scan(None, context).await?;
+        let scan = self.begin_scan(None, context).await?;
         self.inner.metrics.applied.count_range();
         let header = self.header(view.revision());
         let in_key_order = request.sort_target == SortTarget::Key && request.sort_order != SortOrder::Descend;
         let range = if in_key_order {
-            measured(self, &view, request, measure).await
+            measured(self, &{ view }, request, measure).await
         } else {
             Box::pin(self.sorted(view, request, context, measure)).await
         };
+        drop(scan);
         let stages = [("read index", confirmed), ("read keys", R::now())];
-        self.note_time(("range", Some(Operation::Range)), range.is_ok(), begin, &stages);
+        let is_admitted = range.as_ref().map_or(true, |range| self.admit_response(range.bytes));
+        self.note_time(("range", Some(Operation::Range)), range.is_ok() && is_admitted, begin, &stages);
+        if !is_admitted {
+            drop(range);
+            return Err(Box::pin(self.refuse(context)).await);
+        }
         Ok((range?, header))
     }
 

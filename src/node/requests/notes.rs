@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::record::{Client, Details, Kind, Record, Scope, Subject, User, Work};
 use crate::node::Node;
 use crate::node::api::RequestContext;
-use crate::node::tenants::Meter;
+use crate::node::tenants::{LargeResponse, Meter};
 use crate::runtime::{Instant, Runtime, lock};
 use crate::state::insight::pb::Load;
 use crate::types::Login;
@@ -96,8 +96,14 @@ impl<R: Runtime> Node<R> {
         self.scope.record().inspect(|record| _ = record.meter.get_or_init(|| meter.clone()));
     }
 
-    pub(in crate::node) fn meter(&self) -> Option<&Meter> {
-        self.scope.record()?.meter.get().map(Arc::as_ref)
+    pub(in crate::node) fn meter(&self) -> Option<&Arc<Meter>> {
+        self.scope.record()?.meter.get()
+    }
+
+    pub(in crate::node) fn note_large_response(&self, response: LargeResponse) {
+        if let Some(record) = self.scope.record() {
+            record.large_response.get_or_init(|| response);
+        }
     }
 
     /// The size of the client's messages so far.

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use crate::node::tenants::Meter;
+use crate::node::tenants::{LargeResponse, Meter};
 use crate::runtime::Instant;
 use crate::runtime::sync::Mutex;
 use crate::state::insight::{Api, Sender, shortened};
@@ -100,6 +100,7 @@ pub(in crate::node) struct Record {
     pub(super) details: Mutex<Details>,
     /// That of its user, if it has limits.
     pub(super) meter: OnceLock<Arc<Meter>>,
+    pub(super) large_response: OnceLock<LargeResponse>,
 }
 
 #[derive(Clone, Default)]

@@ -12,7 +12,7 @@ use crate::state::insight::pb::Load;
 use crate::types::KeyRange;
 
 /// A response is not slowed down for its user's rate before it has this size, so that no write waits for its result.
-const UNPACED_BYTES: usize = 32 * 1024;
+pub(in crate::node) const UNPACED_BYTES: usize = 32 * 1024;
 
 /// Counts and logs its request when it is dropped, however that ends.
 pub(crate) struct Tracked<R: Runtime> {
@@ -27,7 +27,15 @@ impl<R: Runtime> Node<R> {
     pub(crate) fn track(&self, api: Api, method: &'static str, kind: Kind) -> Tracked<R> {
         let client = self.scope.client().cloned().unwrap_or_default();
         let details = Mutex::new(Details { kind, ..Details::default() });
-        let record = Record { client, api, method, began: R::now(), details, meter: Default::default() };
+        let record = Record {
+            client,
+            api,
+            method,
+            began: R::now(),
+            details,
+            meter: Default::default(),
+            large_response: Default::default(),
+        };
         let node = Node { inner: self.inner.clone(), scope: Scope::Request(Arc::new(record)) };
         Tracked { node, outcome: Outcome::Abandoned, response_bytes: 0, is_watch: kind == Kind::Watch }
     }

@@ -5,21 +5,19 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future::{Either, ready};
 
 use super::Meter;
 use crate::node::Node;
 use crate::node::api::RequestContext;
+use crate::node::requests::UNPACED_BYTES;
 use crate::runtime::sync::Mutex;
-use crate::runtime::{Runtime, lock};
+use crate::runtime::{Runtime, lock, timeout};
 use crate::state::View;
 use crate::types::{Command, Error, Login, Standing, Steps, TxnRequest, UserId, UserLimits};
 
-/// Precedes a refusal. Without it, a client that retries at once would cost more than one that is served.
-const REFUSAL_PAUSE: Duration = Duration::from_millis(200);
-/// What examining a key counts as.
+/// What examining a key counts as, and any other of the [`Steps`] of a request.
 const KEY_BYTES: u64 = 16;
 
 /// The meters of the limited users that have used this member.
@@ -86,20 +84,23 @@ impl<R: Runtime> Node<R> {
     pub(in crate::node) async fn refuse(&self, context: RequestContext) -> Error {
         sometimes!("a user exceeds a limit");
         self.inner.metrics.limit_refusals.increment();
-        R::sleep_until(self.deadline(context).min(R::now() + REFUSAL_PAUSE)).await;
+        let now = R::now();
+        let pause = self.meter().map_or_default(|meter| meter.pause_before_refusal(now));
+        // The client must still be there to learn the reason.
+        R::sleep(pause.min((self.deadline(context) - now) / 2)).await;
         Error::TooManyRequests
     }
 
-    /// Charges the request's bytes and the compares of `txn`. Apply evaluates those for all tenants in turn, so a user with
-    /// a rate of bytes must not send long ones.
-    fn pay_for_request(&self, meter: &Meter, txn: Option<&TxnRequest>) -> bool {
+    /// Charges the request's bytes, the steps of its `changes`, and the compares of `txn`. Apply evaluates those for all
+    /// tenants in turn, so a user with a rate of bytes must not send long ones.
+    fn pay_for_request(&self, meter: &Meter, txn: Option<&TxnRequest>, changes: usize) -> bool {
         let mut steps = Steps::new(Steps::LONG);
         txn.into_iter().for_each(|txn| self.view().weigh_compares(txn, &mut steps));
-        meter.admit_bytes(self.request_bytes() + KEY_BYTES * steps.used() as u64, R::now())
+        meter.admit_bytes(self.request_bytes() + KEY_BYTES * (steps.used() + changes) as u64, R::now())
             && !steps.is_spent()
     }
 
-    /// Precedes a read that may examine many keys. Errors: TooManyRequests.
+    /// Precedes a read that may examine many keys. Errors: TooManyRequests; Timeout or DeadlineExceeded.
     pub(in crate::node) fn begin_scan<'a>(
         &'a self,
         txn: Option<&TxnRequest>,
@@ -109,13 +110,20 @@ impl<R: Runtime> Node<R> {
             return Either::Left(ready(Ok(None)));
         };
         Either::Right(Box::pin(async move {
-            let scan = meter.scanning.lock().await;
-            if self.pay_for_request(meter, txn) {
+            let scan = timeout::<R, _>(self.deadline(context) - R::now(), meter.scanning.lock()).await;
+            let scan = scan.ok_or_else(|| self.timed_out(context))?;
+            if self.pay_for_request(meter, txn, 0) {
                 return Ok(Some(scan));
             }
             drop(scan);
             Err(self.refuse(context).await)
         }))
+    }
+
+    /// Whether the user's rate has room for a response of this size, which it then keeps until the request ends.
+    pub(in crate::node) fn admit_response(&self, bytes: usize) -> bool {
+        let Some(meter) = self.meter().filter(|_| bytes > UNPACED_BYTES) else { return true };
+        meter.begin_response(bytes as u64).map(|response| self.note_large_response(response)).is_some()
     }
 
     /// Charges keys that were examined for this request.
@@ -132,8 +140,11 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> impl Future<Output = Result<(), Error>> + Send {
         let txn = if let Command::Txn(txn) = command { Some(txn) } else { None };
-        let is_paid =
-            self.meter().is_none_or(|meter| !meter.limits_bytes() || self.pay_for_request(meter, txn));
+        let is_paid = self.meter().filter(|meter| meter.limits_bytes()).is_none_or(|meter| {
+            let mut changes = Steps::new(Steps::LONG);
+            self.view().weigh_changes(command, &mut changes);
+            self.pay_for_request(meter, txn, changes.used())
+        });
         // A repeated write must get the outcome of the first attempt, which only the log tells.
         if is_paid && (context.client.is_some() || self.view().require_room(command, context.login).is_ok()) {
             return Either::Left(ready(Ok(())));

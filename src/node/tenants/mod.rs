@@ -4,7 +4,7 @@ mod admission;
 mod meter;
 
 pub(super) use admission::Meters;
-pub(super) use meter::Meter;
+pub(super) use meter::{LargeResponse, Meter};
 
 use super::Node;
 use super::api::{Header, RequestContext};

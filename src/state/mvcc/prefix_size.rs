@@ -38,8 +38,17 @@ impl PrefixSize {
         self.written - self.dead_at(compact_revision)
     }
 
+    /// An upper bound that takes no search. It is exact once the compacted records are removed.
+    pub fn bytes_at_most(&self) -> u64 {
+        self.written - self.forgotten
+    }
+
     fn dead_at(&self, revision: i64) -> u64 {
-        self.dead.get_prev(&revision).map_or(self.forgotten, |(_, bytes)| *bytes)
+        match self.dead.get_max() {
+            // A write asks for the newest entry, and a search would allocate.
+            Some((newest, bytes)) if *newest <= revision => *bytes,
+            _ => self.dead.get_prev(&revision).map_or(self.forgotten, |(_, bytes)| *bytes),
+        }
     }
 
     /// Counts a change of a key with the prefix. Changes must come in revision order.

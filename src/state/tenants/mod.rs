@@ -4,6 +4,7 @@
 //! a user are stored with its account, and each member enforces them by itself (`node/tenants`).
 
 mod lease_owners;
+mod prefixes;
 mod quotas;
 mod room;
 

@@ -1,14 +1,24 @@
 //! The prefixes that have a quota, and what their keys take.
+//!
+//! A usual put costs one search among the prefixes: it is counted, but checked only under a quota that is nearly full.
 
-use std::ops::Bound::{Included, Unbounded};
 use std::sync::Arc;
 
 use im::OrdMap;
 
+use super::prefixes::Prefixes;
 use crate::state::mvcc::{Change, PrefixSize, Store};
 use crate::types::{Digest, Hasher, Quota, Subject};
 
-type Prefix = Arc<[u8]>;
+/// A quota is nearly full if it may have less room than this. Little in tests and simulations, whose quotas are small.
+pub(super) const MARGIN: Quota = if cfg!(any(test, mutants)) {
+    Quota { bytes: 400, keys: 2 }
+} else {
+    Quota { bytes: 256 * 1024, keys: 16 }
+};
+
+/// Differs between members.
+type QuotaId = u64;
 
 #[derive(Clone, Debug)]
 pub(crate) struct QuotaUse {
@@ -16,13 +26,22 @@ pub(crate) struct QuotaUse {
     pub size: PrefixSize,
 }
 
+impl QuotaUse {
+    /// After a compaction, this may be true until the records are removed.
+    fn is_nearly_full(&self) -> bool {
+        self.size.bytes_at_most() + MARGIN.bytes > self.quota.bytes
+            || self.size.keys() + MARGIN.keys > self.quota.keys
+    }
+}
+
 /// A clone copies a few pointers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Quotas {
-    /// Invariant: none is [`Quota::NONE`].
-    by_prefix: OrdMap<Prefix, Arc<QuotaUse>>,
-    /// False if no prefix begins with another one. One search then finds the quota of a key.
-    may_nest: bool,
+    ids: Prefixes<QuotaId>,
+    /// Apart from the prefixes, so that a write copies none of them. Invariant: none is [`Quota::NONE`].
+    uses: OrdMap<QuotaId, Arc<QuotaUse>>,
+    /// Invariant: has exactly the prefixes that are [`QuotaUse::is_nearly_full`].
+    nearly_full: Prefixes<()>,
     hash: Digest,
 }
 
@@ -36,7 +55,7 @@ fn hash(prefix: &[u8], Quota { bytes, keys }: Quota) -> Digest {
 
 impl Quotas {
     pub fn len(&self) -> usize {
-        self.by_prefix.len()
+        self.uses.len()
     }
 
     pub fn hash(&self) -> Digest {
@@ -44,44 +63,40 @@ impl Quotas {
     }
 
     pub fn get(&self, prefix: &[u8]) -> Option<&QuotaUse> {
-        self.by_prefix.get(prefix).map(Arc::as_ref)
+        self.ids.get(prefix).map(|id| &*self.uses[&id])
     }
 
     /// By prefix.
     pub fn iter(&self) -> impl Iterator<Item = (&[u8], &QuotaUse)> {
-        self.by_prefix.iter().map(|(prefix, quota)| (&**prefix, &**quota))
+        self.ids.iter().map(|(prefix, id)| (prefix, &*self.uses[&id]))
     }
 
     /// The quotas that `key` counts towards, the innermost first.
     pub fn of_key<'a, 'k>(&'a self, key: &'k [u8]) -> impl Iterator<Item = (&'k [u8], &'a QuotaUse)> {
-        let mut rest = key;
-        std::iter::from_fn(move || {
-            while !rest.is_empty() {
-                // Any prefix of `rest` that comes before this one is a prefix of both.
-                let (prefix, quota) = self.by_prefix.get_prev(rest)?;
-                let shared = prefix.iter().zip(rest).take_while(|(left, right)| left == right).count();
-                let is_found = shared == prefix.len();
-                rest = if self.may_nest { &rest[..shared - usize::from(is_found)] } else { &[] };
-                if is_found {
-                    return Some((&key[..shared], &**quota));
-                }
-            }
-            None
-        })
+        self.ids.of_key(key).map(|(prefix, id)| (prefix, &*self.uses[&id]))
+    }
+
+    /// Whether all those quotas have room for [`MARGIN`].
+    pub(super) fn have_margin(&self, key: &[u8]) -> bool {
+        self.nearly_full.of_key(key).next().is_none()
     }
 
     /// Sets or removes a quota. For a new one, visits all versions of its keys.
     pub(super) fn set(&mut self, prefix: &[u8], quota: Quota, store: &Store) {
-        let old = self.by_prefix.remove(prefix);
+        let old = self.ids.remove(prefix).and_then(|id| self.uses.remove(&id));
+        self.nearly_full.remove(prefix);
         self.hash = self.hash.wrapping_sub(old.as_ref().map_or(0, |old| hash(prefix, old.quota)));
         if quota == Quota::NONE {
             return;
         }
-        let next = self.by_prefix.range::<_, [u8]>((Included(prefix), Unbounded)).next();
-        let is_outer = next.is_some_and(|(next, _)| next.starts_with(prefix));
-        self.may_nest = self.may_nest || is_outer || self.of_key(prefix).next().is_some();
-        let size = old.map_or_else(|| store.prefix_size(prefix), |old| old.size.clone());
-        self.by_prefix.insert(prefix.into(), Arc::new(QuotaUse { quota, size }));
+        let new =
+            QuotaUse { quota, size: old.map_or_else(|| store.prefix_size(prefix), |old| old.size.clone()) };
+        if new.is_nearly_full() {
+            self.nearly_full.insert(prefix, ());
+        }
+        let id = self.uses.get_max().map_or(0, |(last, _)| last + 1);
+        self.ids.insert(prefix, id);
+        self.uses.insert(id, Arc::new(new));
         self.hash = self.hash.wrapping_add(hash(prefix, quota));
     }
 
@@ -94,11 +109,16 @@ impl Quotas {
         self.change_sizes(key, |size| size.forget_one(compact_revision));
     }
 
-    fn change_sizes(&mut self, mut key: &[u8], change: impl Fn(&mut PrefixSize)) {
-        loop {
-            let Some((prefix, _)) = self.of_key(key).next() else { return };
-            change(&mut Arc::make_mut(self.by_prefix.get_mut(prefix).expect("it was just found")).size);
-            key = if self.may_nest { &prefix[..prefix.len() - 1] } else { &[] };
+    fn change_sizes(&mut self, key: &[u8], change: impl Fn(&mut PrefixSize)) {
+        for (prefix, id) in self.ids.of_key(key) {
+            let changed = Arc::make_mut(&mut self.uses[&id]);
+            let was_nearly_full = changed.is_nearly_full();
+            change(&mut changed.size);
+            match (was_nearly_full, changed.is_nearly_full()) {
+                (false, true) => self.nearly_full.insert(prefix, ()),
+                (true, false) => _ = self.nearly_full.remove(prefix),
+                _ => {}
+            }
         }
     }
 }

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::QuotaUse;
+use super::quotas::MARGIN;
 use crate::state::resolve::branch;
 use crate::state::{State, View};
 use crate::types::limits::RECORD_OVERHEAD_BYTES;
 use crate::types::{
-    Caller, Command, Error, KeyRange, KeySet, KeyValue, Login, PutRequest, Reads, RequestOp, Steps,
+    Caller, Command, Error, KeyRange, KeySet, KeyValue, Login, PutRequest, Quota, Reads, RequestOp, Steps,
     TxnRequest, UNLIMITED,
 };
 
@@ -45,7 +46,10 @@ struct Added<'a> {
 impl State {
     /// Errors: NoSpace.
     pub(in crate::state) fn require_room_for_put(&self, put: &PutRequest) -> Result<(), Error> {
-        if self.quotas.len() == 0 { Ok(()) } else { self.require_room(&[put], &KeySet::default()) }
+        if self.quotas.len() == 0 || self.put_fits(put, &mut { MARGIN }) {
+            return Ok(());
+        }
+        self.require_room(&[put], &KeySet::default())
     }
 
     /// The same for the `branches` of a transaction.
@@ -54,12 +58,31 @@ impl State {
         txn: &TxnRequest,
         branches: &[bool],
     ) -> Result<(), Error> {
-        if self.quotas.len() == 0 {
+        if self.quotas.len() == 0 || self.txn_fits(txn, &mut { MARGIN }) {
             return Ok(());
         }
         let mut chosen = Chosen::default();
         chosen.add(txn, &mut branches.iter());
         self.require_room(&chosen.puts, &chosen.deleted)
+    }
+
+    /// Takes `put` from the `margin` of its request. True if it then fits its quotas whatever the store has.
+    fn put_fits(&self, put: &PutRequest, margin: &mut Quota) -> bool {
+        let bytes = RECORD_OVERHEAD_BYTES + (put.key.len() + put.value.len()) as u64;
+        if put.ignore_value || bytes > margin.bytes || margin.keys == 0 {
+            return false;
+        }
+        *margin = Quota { bytes: margin.bytes - bytes, keys: margin.keys - 1 };
+        self.quotas.have_margin(&put.key)
+    }
+
+    /// The same for the puts of all branches.
+    fn txn_fits(&self, txn: &TxnRequest, margin: &mut Quota) -> bool {
+        txn.ops().all(|op| match op {
+            RequestOp::Put(put) => self.put_fits(put, margin),
+            RequestOp::Txn(nested) => self.txn_fits(nested, margin),
+            RequestOp::Range(_) | RequestOp::DeleteRange(_) => true,
+        })
     }
 
     /// Tombstones need no room, so that a full tenant can delete.
@@ -109,7 +132,7 @@ impl View {
             Command::Put(put) if state.quotas.len() > 0 && state.check_put(put).is_ok() => {
                 state.require_room_for_put(put)
             }
-            Command::Txn(txn) if state.quotas.len() > 0 => {
+            Command::Txn(txn) if state.quotas.len() > 0 && !state.txn_fits(txn, &mut { MARGIN }) => {
                 let is_quick = Steps::within(CHECK_STEPS, |steps| {
                     state.weigh_compares(txn, steps);
                     self.weigh_changes(command, steps);

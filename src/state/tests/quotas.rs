@@ -33,7 +33,7 @@ fn command() -> impl Strategy<Value = Command> {
         3 => super::random::command(),
         5 => put().prop_map(Command::Put),
         4 => vec(op, 1..5).prop_map(txn),
-        2 => (key(), limit(0..3000_u64), limit(0..4_u64)).prop_map(|(prefix, bytes, keys)| quota(prefix, bytes, keys)),
+        2 => (key(), limit(0..3000_u64), limit(0..6_u64)).prop_map(|(prefix, bytes, keys)| quota(prefix, bytes, keys)),
     ]
 }
 
@@ -62,8 +62,12 @@ proptest! {
             prop_assert_eq!((&applied.response, state.digest()), (&again.response, restored.digest()));
             prop_assert_eq!(early.err(), applied.response.as_ref().err().copied().filter(|it| *it == Error::NoSpace));
             for (prefix, now) in state.view().quotas().iter().filter(|_| !applied.events.is_empty()) {
-                let keys_before = before.quotas().get(prefix).map_or(0, |it| it.size.keys());
+                let (keys_before, bytes_before) =
+                    before.quotas().get(prefix).map_or((0, 0), |it| (it.size.keys(), it.size.bytes(before.compact_revision())));
                 prop_assert!(now.size.keys() <= now.quota.keys.max(keys_before));
+                let puts = applied.events.iter().map(|event| &event.kv).filter(|it| !it.is_tombstone() && it.key().starts_with(prefix));
+                let added: u64 = puts.map(|record| RECORD_OVERHEAD_BYTES + record.data_bytes() as u64).sum();
+                prop_assert!(added == 0 || bytes_before + added <= now.quota.bytes);
             }
             state.remove_compacted(removed);
             [&state, &restored].into_iter().for_each(check_sizes);

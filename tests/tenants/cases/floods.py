@@ -29,6 +29,7 @@ def trial(program: Path, options: Namespace, is_limited: bool) -> Trial:
             assert len(held) == 3 and all(0 < it["used"] <= it["limit"] for it in held), held
             for kind, outcomes in result.outcomes.items():
                 assert result.count(kind, TOO_MANY), f"no limit has stopped the {kind}: {outcomes}"
+                assert result.count(kind, "ok"), f"the {kind} have starved each other: {outcomes}"
                 assert all(it.endswith(("ok", TOO_MANY, NO_SPACE, DENIED)) for it in outcomes), f"{kind}: {outcomes}"
         return result
 

@@ -17,7 +17,7 @@ use crate::drill::startup::program::expect_words;
 
 const FLOOD_SECONDS: u64 = 2;
 const FLOODERS: u64 = 4;
-/// The pause before a refusal.
+/// The pause before a refusal, and the longest time between two of them.
 const REFUSAL_MS: u64 = 200;
 
 async fn set(it: &Examiner, site: &Site, flags: &str) -> Checked {
@@ -66,7 +66,7 @@ async fn flood(
                 Ok(_) => admitted.push(key),
                 Err(error) => {
                     it.expect("the error in a flood", error.as_str(), TOO_MANY)?;
-                    it.expect_in("the ms until a refusal", now_ms() - began_ms, REFUSAL_MS..2 * REFUSAL_MS)?;
+                    it.expect_in("the ms until a refusal", now_ms() - began_ms, REFUSAL_MS..(FLOODERS + 1) * REFUSAL_MS)?;
                 }
             }
         }
