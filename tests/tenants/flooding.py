@@ -35,11 +35,11 @@ def limit(etched: Path, root: Client, user: str, requests: int = 100) -> None:
     root.util(etched, "quota", "set", f"/{user}/", "--bytes=6MB", "--keys=10000")
 
 
-def flood(bystander: Bystander, tenant: Client, task: str, kinds: list[str], options: Namespace, prepare: Callable[[], object]) -> Trial:
+def flood(bystander: Bystander, tenant: Client, task: str, kinds: list[str], options: Namespace, prepare: Callable[[str], object]) -> Trial:
     outcomes = {}
     bystander.calm(options.seconds)
     for kind in kinds:
-        prepare()
+        prepare(kind)
         command = tenant.load_command(task, kind=kind, duration=f"{options.seconds}s", prefix="/loud/")
         with bystander.during(kind):
             outcomes[kind] = json.loads(run("nice", f"-n{options.nice}", *command))

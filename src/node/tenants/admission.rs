@@ -15,10 +15,11 @@ use crate::node::requests::UNPACED_BYTES;
 use crate::runtime::sync::Mutex;
 use crate::runtime::{Runtime, lock, timeout};
 use crate::state::View;
-use crate::types::{Command, Error, Login, Standing, Steps, TxnRequest, UserId, UserLimits};
+use crate::types::{Command, Error, Login, RequestOp, Standing, Steps, TxnRequest, UserId, UserLimits};
 
-/// What examining a key counts as, and any other of the [`Steps`] of a request.
+/// What examining a key counts as, and each further operation of a write: the bytes that take about as much CPU time.
 const KEY_BYTES: u64 = 16;
+const OPERATION_BYTES: u64 = 4096;
 
 /// The meters of the limited users that have used this member.
 #[derive(Default)]
@@ -38,6 +39,12 @@ impl Meters {
             meters.entry(user).or_insert_with(|| Arc::new(Meter::new())).clone()
         })
     }
+}
+
+/// The most operations that `txn` can run.
+fn operations(txn: &TxnRequest) -> u64 {
+    let count = |op: &RequestOp| if let RequestOp::Txn(nested) = op { operations(nested).max(1) } else { 1 };
+    txn.success.iter().map(count).sum::<u64>().max(txn.failure.iter().map(count).sum())
 }
 
 /// Lets the next scan of its user begin when it is dropped.
@@ -91,12 +98,12 @@ impl<R: Runtime> Node<R> {
         Error::TooManyRequests
     }
 
-    /// Charges the request's bytes, the steps of its `changes`, and the compares of `txn`. Apply evaluates those for all
-    /// tenants in turn, so a user with a rate of bytes must not send long ones.
-    fn pay_for_request(&self, meter: &Meter, txn: Option<&TxnRequest>, changes: usize) -> bool {
+    /// Charges the request's bytes, `extra_bytes`, and the compares of `txn`. Apply evaluates those for all tenants in turn,
+    /// so a user with a rate of bytes must not send long ones.
+    fn pay_for_request(&self, meter: &Meter, txn: Option<&TxnRequest>, extra_bytes: u64) -> bool {
         let mut steps = Steps::new(Steps::LONG);
         txn.into_iter().for_each(|txn| self.view().weigh_compares(txn, &mut steps));
-        meter.admit_bytes(self.request_bytes() + KEY_BYTES * (steps.used() + changes) as u64, R::now())
+        meter.admit_bytes(self.request_bytes() + extra_bytes + KEY_BYTES * steps.used() as u64, R::now())
             && !steps.is_spent()
     }
 
@@ -141,9 +148,7 @@ impl<R: Runtime> Node<R> {
     ) -> impl Future<Output = Result<(), Error>> + Send {
         let txn = if let Command::Txn(txn) = command { Some(txn) } else { None };
         let is_paid = self.meter().filter(|meter| meter.limits_bytes()).is_none_or(|meter| {
-            let mut changes = Steps::new(Steps::LONG);
-            self.view().weigh_changes(command, &mut changes);
-            self.pay_for_request(meter, txn, changes.used())
+            self.pay_for_request(meter, txn, OPERATION_BYTES * txn.map_or(0, operations).saturating_sub(1))
         });
         // A repeated write must get the outcome of the first attempt, which only the log tells.
         if is_paid && (context.client.is_some() || self.view().require_room(command, context.login).is_ok()) {

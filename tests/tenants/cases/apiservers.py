@@ -31,7 +31,7 @@ def trial(program: Path, options: Namespace, is_limited: bool) -> Trial:
         loud.admin.load("kube-fill", count=50, size=10_000)
         loud.lower_priority(options.nice)
         result = flood(Bystander(cluster, quiet.admin, "kube-bystander"), loud.admin, "kube-flood", KINDS, options,
-                       prepare=lambda: is_limited and limit(program, root, "loud", requests=20))
+                       prepare=lambda _: is_limited and limit(program, root, "loud", requests=20))
         assert "listed-" not in quiet.kubectl("get configmaps -o name"), "the apiservers share their objects"
         if is_limited:
             result.assert_unharmed()

@@ -9,7 +9,7 @@ from bystander import Bystander
 from cluster import Cluster
 from flooding import DENIED, NO_SPACE, TOO_MANY, Trial, flood, limit, report
 
-# The writes come last, because they fill the quota.
+# The watches need the whole history. The writes begin with a compaction, because the transactions may fill the quota.
 KINDS = ["lists", "watches", "leases", "transactions", "writes"]
 
 
@@ -18,8 +18,14 @@ def trial(program: Path, options: Namespace, is_limited: bool) -> Trial:
         root = cluster.start(program)
         loud, quiet = cluster.add_tenant("loud"), cluster.add_tenant("quiet")
         loud.load("fill", prefix="/loud/listed/", count=1000, size=1000)
-        result = flood(Bystander(cluster, quiet, prefix="/quiet/"), loud, "flood", KINDS, options,
-                       prepare=lambda: is_limited and limit(program, root, "loud"))
+
+        def prepare(kind: str) -> None:
+            if is_limited:
+                limit(program, root, "loud")
+            if kind == "writes":
+                root.etcdctl(f"compact --physical {root.revision()}")
+
+        result = flood(Bystander(cluster, quiet, prefix="/quiet/"), loud, "flood", KINDS, options, prepare)
         assert not root.etcdctl("get /quiet/foreign"), "a transaction has written to another tenant's prefix"
         if is_limited:
             result.assert_unharmed()

@@ -15,8 +15,8 @@ use crate::state::insight::pb::{HistoryRequest, Moment};
 use crate::types::{Error, KeyRange, KeyValue, RangeRequest, Reads};
 
 /// A page has about this size, judging by the one before, and at most so many keys.
-const PAGE_BYTES: usize = 4 << 20;
-const PAGE_KEYS: usize = 2048;
+const PAGE_BYTES: usize = 1 << 20;
+const PAGE_KEYS: usize = 512;
 const FIRST_PAGE_KEYS: usize = 16;
 
 /// How far to go back.

@@ -3,6 +3,7 @@
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
 use futures_util::future::{join_all, try_join};
+use pb::request_op::Request as Op;
 use serde_json::json;
 use sim_check::Checked;
 
@@ -11,7 +12,7 @@ use super::model::list;
 use super::quotas::allowances;
 use super::site::{SETTLE_MS, SPREAD_MS, Site, util};
 use crate::drill::examiner::{
-    Examined, Examiner, TOO_MANY, delete, grant, message, now_ms, pause, put, range, revoke,
+    Examined, Examiner, TOO_MANY, delete, grant, message, now_ms, pause, put, range, revoke, txn,
 };
 use crate::drill::startup::program::expect_words;
 
@@ -19,6 +20,9 @@ const FLOOD_SECONDS: u64 = 2;
 const FLOODERS: u64 = 4;
 /// The pause before a refusal, and the longest time between two of them.
 const REFUSAL_MS: u64 = 200;
+/// The further operations of a transaction, and what each is charged.
+const BATCHED: u64 = 2;
+const OPERATION_BYTES: u64 = 4096;
 
 async fn set(it: &Examiner, site: &Site, flags: &str) -> Checked {
     site.report(it, &format!("limit set a {flags}")).await?;
@@ -66,7 +70,11 @@ async fn flood(
                 Ok(_) => admitted.push(key),
                 Err(error) => {
                     it.expect("the error in a flood", error.as_str(), TOO_MANY)?;
-                    it.expect_in("the ms until a refusal", now_ms() - began_ms, REFUSAL_MS..(FLOODERS + 1) * REFUSAL_MS)?;
+                    it.expect_in(
+                        "the ms until a refusal",
+                        now_ms() - began_ms,
+                        REFUSAL_MS..(FLOODERS + 1) * REFUSAL_MS,
+                    )?;
                 }
             }
         }
@@ -107,7 +115,14 @@ pub async fn rates(it: &mut Examiner) -> Checked {
         let reads = flood(it, &site, member, |_| Request::Range(range("/a/large"))).await?;
         it.expect_in(&format!("the reads with {limits}"), reads.len() as u64, bounds.clone())?;
     }
-    pause(2000).await;
+    let batch = |key: &str| {
+        let puts = (0..=BATCHED).map(|number| Op::RequestPut(put(&format!("{key}/{number}"), 1)));
+        Request::Txn(txn(puts.collect(), Vec::new()))
+    };
+    let batches = flood(it, &site, member, batch).await?.len() as u64;
+    let most = rate * size * (FLOOD_SECONDS + 1) / (BATCHED * OPERATION_BYTES) + 2;
+    it.expect_in("the transactions of many small puts", batches, 1..=most)?;
+    pause(3000).await;
     let mut watcher = site.client(member, "a").watch(it, "/a/w", 0).await?;
     let (root, began_ms) = (site.client(member, "root"), now_ms());
     // Four seconds' worth of events, and then one more.
