@@ -23,6 +23,7 @@ const EARLY_REVISION: i64 = 2;
 /// Enough for a transaction that scans the data once for each to take many turns.
 const SCANS: usize = 16;
 
+const HISTORY: &str = "/etchedpb.Insight/History";
 const TIME_TO_LIVE: &str = "/etcdserverpb.Lease/LeaseTimeToLive";
 
 type Operations = &'static [(&'static str, Action)];
@@ -84,6 +85,8 @@ pub const LARGE: Operations = operations! {
     "a scrape": |it| fetch(it, "GET", "/metrics");
     "a usage report": |it| it.root.send("/etchedpb.Insight/Usage", etchedpb::UsageRequest::default());
     "an activity report": |it| it.root.send("/etchedpb.Insight/Activity", etchedpb::ActivityRequest::default());
+    "a key's history": |it| it.user.send(HISTORY, history(HOT, ""));
+    "a prefix's history": |it| it.user.send(HISTORY, history(DATA, &end_of(DATA)));
     "a hash": |it| it.root.send("/etcdserverpb.Maintenance/Hash", ());
     "a hash of the keys": |it| it.root.send("/etcdserverpb.Maintenance/HashKV", ());
     "a snapshot": |it| it.root.send("/etcdserverpb.Maintenance/Snapshot", ());
@@ -104,6 +107,14 @@ pub const AFTER_RESTART: Operations = operations! {
     "a v2 delete of a directory": |it| fetch(it, "DELETE", "/v2/keys/data?recursive=true");
     "a compaction": |it| compact(it);
 };
+
+fn history(key: &str, range_end: &str) -> etchedpb::HistoryRequest {
+    etchedpb::HistoryRequest {
+        key: key.to_owned().into(),
+        range_end: range_end.to_owned().into(),
+        ..Default::default()
+    }
+}
 
 fn prefix_delete(prefix: &str) -> pb::DeleteRangeRequest {
     pb::DeleteRangeRequest { range_end: end_of(prefix).into(), prev_kv: true, ..delete(prefix) }
