@@ -18,5 +18,4 @@ pub(super) use record::Scope;
 pub(crate) use record::{Kind, Outcome, Subject};
 pub(super) use throttle::Throttle;
 pub(crate) use tracked::Tracked;
-pub(super) use tracked::UNPACED_BYTES;
 pub(super) use windows::{Listed, Windows};

@@ -5,14 +5,12 @@ use std::time::Duration;
 
 use super::record::{Details, Kind, Outcome, Record, Scope, Subject};
 use crate::node::Node;
+use crate::node::tenants::UNPACED_BYTES;
 use crate::runtime::sync::Mutex;
 use crate::runtime::{Runtime, lock};
 use crate::state::insight::Api;
 use crate::state::insight::pb::Load;
 use crate::types::KeyRange;
-
-/// A response is not slowed down for its user's rate before it has this size, so that no write waits for its result.
-pub(in crate::node) const UNPACED_BYTES: usize = 32 * 1024;
 
 /// Counts and logs its request when it is dropped, however that ends.
 pub(crate) struct Tracked<R: Runtime> {

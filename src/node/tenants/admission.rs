@@ -11,7 +11,6 @@ use futures_util::future::{Either, ready};
 use super::Meter;
 use crate::node::Node;
 use crate::node::api::RequestContext;
-use crate::node::requests::UNPACED_BYTES;
 use crate::runtime::sync::Mutex;
 use crate::runtime::{Runtime, lock, timeout};
 use crate::state::View;
@@ -20,6 +19,8 @@ use crate::types::{Command, Error, Login, RequestOp, Standing, Steps, TxnRequest
 /// What examining a key counts as, and each further operation of a write: the bytes that take about as much CPU time.
 const KEY_BYTES: u64 = 16;
 const OPERATION_BYTES: u64 = 4096;
+/// A response is not slowed down for its user's rate before it has this size, so that no write waits for its result.
+pub(in crate::node) const UNPACED_BYTES: usize = 32 * 1024;
 
 /// The meters of the limited users that have used this member.
 #[derive(Default)]

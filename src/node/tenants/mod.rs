@@ -3,7 +3,7 @@
 mod admission;
 mod meter;
 
-pub(super) use admission::Meters;
+pub(super) use admission::{Meters, UNPACED_BYTES};
 pub(super) use meter::{LargeResponse, Meter};
 
 use super::Node;
