@@ -134,7 +134,7 @@ impl Meter {
     }
 
     /// The time until a request may be refused. Refusals leave one by one, at the pace at which requests were lately
-    /// admitted. So a flood costs about twice the user's rate, and its retries do not come in waves.
+    /// admitted. That slows a flood down, and keeps its retries from coming in waves.
     pub(super) fn pause_before_refusal(&self, now: Instant) -> Duration {
         let admitted = {
             let requests = &mut lock(&self.rates)[0];
