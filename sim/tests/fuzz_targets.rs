@@ -96,6 +96,11 @@ fn tables() {
 }
 
 #[test]
+fn blocks() {
+    smoke("blocks", 3000);
+}
+
+#[test]
 fn manifest() {
     smoke("manifest", 300);
 }

@@ -3,10 +3,11 @@
 use crate::runtime::Runtime;
 use crate::state::{State, View, resident_bytes};
 use crate::store::checkpoint::{CheckpointError, Incoming, Staged};
-use crate::store::codec::CodecError;
+use crate::store::codec::block_chunk::Packing;
 use crate::store::codec::meta::Meta;
 use crate::store::codec::resume::{self, Kept};
 use crate::store::codec::snapshot::{Receiver, Snapshot};
+use crate::store::codec::{CodecError, Encoding};
 use crate::types::{KeyValue, LogPosition};
 
 /// Why a transfer ends.
@@ -36,7 +37,6 @@ impl From<&str> for Failure {
     }
 }
 
-#[derive(Default)]
 pub(super) struct Pieces {
     receiver: Receiver,
     /// In the order of their arrival.
@@ -47,6 +47,13 @@ pub(super) struct Pieces {
     is_based: bool,
     /// The snapshot without its records, after its last piece.
     snapshot: Option<Snapshot>,
+}
+
+impl Default for Pieces {
+    fn default() -> Self {
+        let (records, resident_bytes, is_based, snapshot) = Default::default();
+        Pieces { receiver: Receiver::new(Packing::Keep), records, resident_bytes, is_based, snapshot }
+    }
 }
 
 impl Pieces {
@@ -75,8 +82,12 @@ impl Pieces {
     }
 
     /// Takes the place of [`Pieces::decode`] for a chunk of rows that was decoded elsewhere.
-    pub fn count(&mut self, decoded: Result<Vec<KeyValue>, CodecError>) -> Result<Vec<KeyValue>, Failure> {
-        let counted = decoded.and_then(|records| self.receiver.count_rows(&records).map(|()| records));
+    pub fn count(
+        &mut self,
+        decoded: Result<(Vec<KeyValue>, Encoding), CodecError>,
+    ) -> Result<Vec<KeyValue>, Failure> {
+        let counted = decoded
+            .and_then(|(records, encoding)| self.receiver.count_rows(&records, encoding).map(|()| records));
         counted.map_err(|error| error.to_string().into())
     }
 
@@ -147,7 +158,7 @@ impl Pieces {
                 return Err(format!("the record at revision {} is out of order", last.main).into());
             }
         }
-        incoming.add(&new)?;
+        incoming.add(&new, self.receiver.encoding())?;
         self.resident_bytes += new.iter().map(resident_bytes).sum::<u64>();
         self.records.extend(new);
         Ok(())

@@ -13,6 +13,7 @@
 //! - `placeholders`: the names of files that are gone
 //! - `sink`, `applied_index`: how others learn of the results
 //! - `values`: reads of saved values. Readers use it, views and holds without the schedule.
+//! - `snapshot_rows`: the records of a snapshot for a peer or a backup
 
 mod applied_index;
 mod apply;
@@ -37,6 +38,7 @@ pub mod schedule;
 mod schedule;
 mod scrub;
 mod sink;
+mod snapshot_rows;
 mod values;
 pub mod wal;
 
@@ -58,6 +60,7 @@ pub use removal::RemovalPace;
 use schedule::{Apply, MEMORY_PATIENCE, Schedule};
 pub(crate) use schedule::{CheckpointLimits, Urgency};
 pub(crate) use sink::{AppliedEntry, ApplySink, V2Batch, V2Sink};
+pub(crate) use snapshot_rows::encode_rows;
 pub(crate) use values::{Caching, LoadError, Values};
 use wal::Wal;
 
@@ -214,9 +217,9 @@ impl<R: Runtime> Store<R> {
         (index > 0 && !self.applied.includes(index)).then_some(index)
     }
 
-    /// Whether the last checkpoint is from after the last time that the level was lowered.
+    /// Whether the last checkpoint is from after the last time that the level was lowered, and has only plain tables.
     pub fn has_saved_level(&self) -> bool {
-        self.lock().lowered_at <= self.durable.borrow().map(|at| at.index)
+        self.lock().lowered_at <= self.durable.borrow().map(|at| at.index) && !self.activity.is_compressed()
     }
 
     /// Whether [`Store::end_replay`] has yet to be called.

@@ -13,6 +13,7 @@ use super::schedule::{Event, Rewritten};
 use super::values::{Caching, LoadError};
 use crate::runtime::Runtime;
 use crate::state::View;
+use crate::types::compression::Corrupt;
 use crate::types::{KeyValue, Reads, Revision, read_ahead};
 
 /// Bytes that are copied in one step. Each waits for a turn of the member's thread, which takes long under load.
@@ -140,7 +141,7 @@ fn copy_step<R: Runtime>(
             }));
         }
         match unread.is_empty().then(|| record.fetch(Reads::Blocking)) {
-            Some(Ok(value)) => rewrite.push(record, if record.summary().is_some() { &value } else { &[] })?,
+            Some(Ok(value)) => rewrite.push(record, value)?,
             _ => unread.push(record.clone()),
         }
         bytes += (RECORD_BYTES + record.data_bytes()) * if unread.is_empty() { 1 } else { UNREAD_PART };
@@ -156,13 +157,12 @@ fn push_all<R: Runtime>(
 ) -> Result<(), Failure> {
     for (record, loaded) in records.iter().zip(loaded) {
         let pushed = match loaded {
-            Ok(_) if record.summary().is_none() => rewrite.push(record, &[]),
-            Ok(loaded) => rewrite.push(record, loaded.value()),
+            Ok(loaded) => rewrite.push(record, loaded.read_or_panic()),
             // Its checksum stays the right one, so it is never served, and a later scrub asks for it again.
             Err(_) => match record.read_unverified() {
-                Ok(corrupt) => rewrite.push(record, &corrupt),
-                Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
-                    rewrite.push(record, &vec![0; record.value_len()])
+                Ok(corrupt) => rewrite.push_corrupt(record, &corrupt),
+                Err(error) if error.kind() == ErrorKind::UnexpectedEof || Corrupt::is_cause_of(&error) => {
+                    rewrite.push_corrupt(record, &vec![0; record.value_len()])
                 }
                 // The disk may return it later, so the old table stays.
                 Err(_) => return Err(Failure::Unreadable),

@@ -17,7 +17,7 @@ use crate::types::{Reads, Revision};
 const STEP: usize = 1000;
 /// Pause between two steps, which leaves time for requests.
 const PAUSE: Duration = Duration::from_millis(5);
-/// Bytes of tables that are read in a second, little for the slowest disk that etcd recommends.
+/// Uncompressed bytes of tables that are verified in a second, little for the slowest disk that etcd recommends.
 const BYTES_PER_SECOND: f64 = 8e6;
 
 impl<R: Runtime> Store<R> {

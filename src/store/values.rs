@@ -25,7 +25,8 @@ use crate::types::{KeyValue, Reads, Revision, Unread, Value, ValueBatch};
 
 /// Batches that are read at the same time. Each takes a thread.
 const MAX_READS: usize = 16;
-/// What the caller's thread copies from the operating system's cache in one turn. Larger batches go to another thread.
+/// What the caller's thread copies from the operating system's cache and decompresses in one turn. Larger batches go to
+/// another thread.
 const TURN_BYTES: usize = 512 * 1024;
 /// The values that one question asks for, unless there is only one.
 const QUESTION_BYTES: usize = 512 * 1024;
@@ -132,6 +133,12 @@ impl<R: Runtime> Values<R> {
         &self.activity.garbage
     }
 
+    /// The disk space of the tables in the manifest.
+    pub fn table_bytes(&self) -> u64 {
+        let (live, garbage) = self.activity.live_and_garbage_bytes();
+        live + garbage
+    }
+
     /// Has the held tables removed soon if the disk is short of space.
     pub fn sweep_soon(&self) {
         self.activity.rewrite_due.notify_one();
@@ -188,28 +195,32 @@ impl<R: Runtime> Values<R> {
 
     async fn read_batch(&self, records: Vec<KeyValue>, caching: Caching) -> Vec<Result<KeyValue, Unread>> {
         let bytes: usize = records.iter().map(KeyValue::value_len).sum();
-        let cached = (caching == Caching::Fill).then(|| (self.cache.clone(), records.clone()));
+        let (cache, wanted) =
+            (self.cache.clone(), if caching == Caching::Fill { records.clone() } else { Vec::new() });
         let finish = move |batch: ValueBatch| {
             let read = batch.finish();
-            let Some((cache, records)) = cached else { return read };
-            for (record, loaded) in records.iter().zip(&read) {
+            cache.yield_to_packs();
+            for (record, loaded) in wanted.iter().zip(&read) {
                 loaded.iter().for_each(|loaded| cache.offer(record, loaded));
             }
             read
         };
+        let read = |mut batch: ValueBatch| {
+            batch.read_cached();
+            batch
+        };
         if bytes > TURN_BYTES {
-            let read = move || {
-                let mut batch = ValueBatch::new(records);
-                batch.read_cached();
-                finish(batch)
-            };
-            return self.blocking(read).await;
+            return self.blocking(move || finish(read(ValueBatch::new(records)))).await;
+        }
+        let mut batch = ValueBatch::new(records);
+        let bytes = bytes + batch.packed_bytes();
+        if bytes > TURN_BYTES {
+            return self.blocking(move || finish(read(batch))).await;
         }
         // Callers read batch after batch.
         if self.copied_bytes.fetch_add(bytes, Ordering::Relaxed) % TURN_BYTES + bytes >= TURN_BYTES {
             yield_to_io::<R>().await;
         }
-        let mut batch = ValueBatch::new(records);
         if batch.read_cached() { finish(batch) } else { self.blocking(move || finish(batch)).await }
     }
 

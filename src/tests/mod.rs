@@ -53,11 +53,11 @@ pub fn block_on<T>(test: impl Future<Output = T>) -> T {
     })
 }
 
-/// Changes a byte of the saved value of `record`.
+/// Changes a byte of the saved value of `record`, or of its pack.
 pub fn corrupt_value(record: &KeyValue) {
     let place = record.place().expect("it is saved");
     let mut bytes = std::fs::read(place.file.path()).expect("a table");
-    bytes[place.offset as usize] ^= 1;
+    bytes[record.pack_id().map_or(place.offset, |pack| pack.offset) as usize] ^= 1;
     std::fs::write(place.file.path(), bytes).expect("a table");
 }
 
@@ -155,4 +155,11 @@ impl Host for TestHost {
     async fn claim(&self, options: &Options) -> Result<Self::Directory, String> {
         Ok(PlainDirectory(TestDisk::at(&options.data_dir)))
     }
+}
+
+/// Whether `file` has `text`, as it is or in a zstd frame.
+pub fn shows(file: &[u8], text: &str) -> bool {
+    let has_text = |bytes: &[u8]| memchr::memmem::find(bytes, text.as_bytes()).is_some();
+    let mut frames = memchr::memmem::find_iter(file, b"\x28\xb5\x2f\xfd");
+    has_text(file) || frames.any(|at| zstd::decode_all(&file[at..]).is_ok_and(|plain| has_text(&plain)))
 }

@@ -11,7 +11,7 @@ mod values;
 pub(crate) use batch::ValueBatch;
 #[cfg(any(test, mutants))]
 pub use inspect::set_inline_bytes;
-pub(crate) use large::{Place, RELEASED, Summary, Value, ValueFile};
+pub(crate) use large::{Pack, PackCache, PackId, PackSummary, Place, RELEASED, Summary, Value, ValueFile};
 pub(crate) use read_ahead::read_ahead;
 pub(crate) use values::{Reads, Unread, is_unreadable};
 

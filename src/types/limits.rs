@@ -100,6 +100,8 @@ pub(crate) const V2_LEVEL: u32 = 3;
 pub const DELEGATION_LEVEL: u32 = 4;
 /// The version that brought the safeguards against an operator's mistakes.
 pub const SAFEGUARDS_LEVEL: u32 = 5;
+/// The version from which on all members read compressed tables, snapshots and backups.
+pub(crate) const COMPRESSION_LEVEL: u32 = SAFEGUARDS_LEVEL;
 /// Newest version of the replicated state machine that this build can run.
 pub const MAX_LEVEL: u32 = SAFEGUARDS_LEVEL;
 /// Pause between two passes in which a member verifies its data in memory and on the disk. Short in the simulator.

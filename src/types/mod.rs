@@ -8,6 +8,7 @@
 pub mod allocations;
 mod auth;
 mod command;
+pub(crate) mod compression;
 mod disposal;
 mod error;
 mod gauge;
@@ -50,7 +51,8 @@ pub use key_set::KeySet;
 pub use key_value::set_inline_bytes;
 pub use key_value::{ByKey, DAMAGED_RECORD, Event, KeyValue, KeyValueFields, Revision};
 pub(crate) use key_value::{
-    Place, RELEASED, Reads, Summary, Unread, Value, ValueBatch, ValueFile, is_unreadable, read_ahead,
+    Pack, PackCache, PackId, PackSummary, Place, RELEASED, Reads, Summary, Unread, Value, ValueBatch,
+    ValueFile, is_unreadable, read_ahead,
 };
 pub use log::{LogEntry, LogPosition, Payload, Vote};
 pub use member::{ClusterVersion, Downgrade, DowngradeStep, Member, MemberChange};

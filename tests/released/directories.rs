@@ -10,7 +10,7 @@ use etched_proto::etcdserverpb as pb;
 
 use super::client::{eventually, put};
 use super::contents;
-use super::fixture::{FORMAT_1, FORMAT_2, FORMAT_3, Folder, RELEASES};
+use super::fixture::{FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, Folder, RELEASES};
 use super::member::{CURRENT, Member, RECORDED_PEERS, assert_equal_digests, reserve_recorded_peers};
 use crate::launch::free_address;
 
@@ -44,6 +44,34 @@ fn the_sample_of_format_3_opens_and_only_0_1_4_converts_it_back() {
         Command::new(CURRENT).args(["util", "downgrade", &member.data_dir]).output().expect("it runs");
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stderr).contains("go back to 0.1.4"));
+    member.start(CURRENT);
+    assert_answers(&member, &folder);
+}
+
+/// The sections of the manifest of the single member in `folder` include that of format 4.
+fn is_compressed(folder: &Folder) -> bool {
+    let manifest = std::fs::read(folder.path("m0/member/checkpoint/manifest")).expect("a manifest");
+    manifest.windows(10).any(|name| name == b"compressed")
+}
+
+#[test]
+fn the_sample_of_format_4_opens() {
+    let folder = Folder::unpack(FORMAT_4, "checkpoint");
+    assert!(is_compressed(&folder));
+    let mut member = Member::single(&folder);
+    member.start(CURRENT);
+    assert_answers(&member, &folder);
+}
+
+#[test]
+fn tables_of_format_3_are_compressed_in_the_background() {
+    let folder = Folder::unpack("909e251", "checkpoint");
+    let mut member = Member::single(&folder);
+    // The conversion begins after the next checkpoint.
+    member.flags.push("--snapshot-count=1".to_owned());
+    member.start(CURRENT);
+    eventually("the conversion", || is_compressed(&folder).then_some(()).ok_or("the tables are plain"));
+    member.kill();
     member.start(CURRENT);
     assert_answers(&member, &folder);
 }

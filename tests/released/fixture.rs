@@ -8,8 +8,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 pub const FORMAT_1: &str = "2f8634b";
 /// The releases with format 2.
 pub const FORMAT_2: [&str; 2] = ["fc9b338", "83d205d"];
-/// The folder of the sample of format 3.
+/// The folders of the samples of formats 3 and 4.
 pub const FORMAT_3: &str = "format-3";
+pub const FORMAT_4: &str = "format-4";
 /// All releases, oldest first.
 pub const RELEASES: [&str; 5] = [FORMAT_1, FORMAT_2[0], FORMAT_2[1], "7a111ee", "909e251"];
 

@@ -8,7 +8,7 @@ use etched_proto::etcdserverpb::{self as pb, request_op};
 
 use super::client::{eventually, put};
 use super::contents::{self, write_round};
-use super::fixture::{FORMAT_1, FORMAT_3, Folder, given_release, succeed};
+use super::fixture::{FORMAT_1, FORMAT_4, Folder, given_release, succeed};
 use super::member::{CURRENT, Member, RECORDED_PEERS, reserve_recorded_peers};
 
 #[test]
@@ -37,7 +37,9 @@ fn record_current_format() {
     write_round(&member, 3);
     save_answers(&folder, &member);
     member.kill();
-    folder.pack(FORMAT_3, "checkpoint");
+    folder.pack(FORMAT_4, "checkpoint");
+    backup(CURRENT, false).pack(FORMAT_4, "backup");
+    backup(CURRENT, true).pack(FORMAT_4, "encrypted-backup");
 }
 
 fn save_answers(folder: &Folder, member: &Member) {

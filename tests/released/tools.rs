@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use super::contents;
-use super::fixture::{FORMAT_1, Folder, RELEASES, succeed};
+use super::fixture::{FORMAT_1, FORMAT_4, Folder, RELEASES, succeed};
 use super::member::{CURRENT, Member};
 
 fn util(arguments: &[&str]) -> Command {
@@ -38,7 +38,7 @@ fn dump(part: &str, directory: &str) -> Vec<Value> {
 
 #[test]
 fn snapshots_and_backups_are_restored() {
-    for commit in &RELEASES[1..] {
+    for commit in RELEASES[1..].iter().chain(&[FORMAT_4]) {
         let url = |folder: &Folder| format!("file://{}", folder.path("backup"));
         let plain = Folder::unpack(commit, "backup");
         assert_eq!(restored_by(&["snapshot", "restore", &plain.path("snapshot.db")]), plain.read("data.txt"));

@@ -11,8 +11,9 @@ const PURGING: [&str; 2] = ["--snapshot-count=1", "--snapshot-catchup-entries=1"
 const TABLE: &str = "member/checkpoint/*.table";
 const SEGMENT: &str = "member/wal/0000000000000001.log";
 
+/// It fills a pack by itself, in which its text stands once.
 fn large(text: &str) -> String {
-    format!("<{text}>").repeat(300)
+    format!("<{text}>").repeat(70_000 / (text.len() + 2))
 }
 
 fn put(site: &Site, key: &str, value: &str) {

@@ -47,6 +47,7 @@ const NAMED_IN: &[(&str, &str)] = &[
     ("serde", "store/codec legacy/format_1/codec"),
     ("serde_json", "backup/snapshot etcd node/jwt node/directory/paths config embed cli api"),
     ("redb", "legacy"),
+    ("zstd", "types/compression"),
     ("tonic", "api"),
     ("hyper", "api backup/s3"),
     ("hyper_util", "api backup/s3"),

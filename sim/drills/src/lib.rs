@@ -6,3 +6,4 @@
 pub mod careless;
 pub mod disaster;
 pub mod drill;
+mod readable;

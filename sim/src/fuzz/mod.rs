@@ -2,6 +2,7 @@
 //! them with libFuzzer's input, and `cargo sim component` calls those of pure components with random bytes.
 
 mod authority;
+mod blocks;
 mod checkpoint;
 mod cluster;
 mod codec;
@@ -54,6 +55,7 @@ macro_rules! target {
 pub fn targets() -> impl Iterator<Item = Target> {
     [
         target!(authority),
+        target!(blocks),
         target!(checkpoint),
         target!(cluster),
         target!(codec),

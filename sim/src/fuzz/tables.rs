@@ -1,9 +1,10 @@
-//! Opening a checkpoint of format 3 with damaged files: a saved state, or an error.
+//! Opening a checkpoint of format 3 or 4 with damaged files: a saved state, or an error.
 
 use bytes::Bytes;
 use etched::runtime::memory::{Memory, MemoryDisk};
 use etched::store::checkpoint::{Changes, DIRECTORY, verify_tables, write_tables};
-use etched::types::{Digest, LogPosition, set_inline_bytes};
+use etched::types::limits::MAX_LEVEL;
+use etched::types::{Command, Digest, Envelope, LogPosition, RequestId, set_inline_bytes};
 use etched_testkit::generate::{Generator, Hint, Weights};
 
 use super::Input;
@@ -47,6 +48,16 @@ pub(super) async fn make(input: &mut Input<'_>) -> (Image, Digest) {
     let mut generator = Generator::from_seed(input.half().into(), weights);
     let (mut store, mut applied, mut saved_revision) = (Store::default(), LogPosition::default(), 0);
     for _ in 0..1 + input.below(4) {
+        // From then on, blocks are compressed.
+        if input.coin() {
+            let command = Command::RaiseLevel(MAX_LEVEL);
+            drop(store.state.apply(&Envelope {
+                request_id: RequestId::default(),
+                caller: None,
+                client: None,
+                command,
+            }));
+        }
         for _ in 0..input.below(64) {
             let view = store.state.view();
             let hint = Hint {
@@ -76,6 +87,6 @@ pub(super) async fn make(input: &mut Input<'_>) -> (Image, Digest) {
 
 /// Some operations, and each kind of damage.
 pub fn seeds() -> Vec<Vec<u8>> {
-    let work = |inline: u8| [inline, 0, 3, 1, 2, 2, 40, 9, 30, 20, 50, 5];
+    let work = |inline: u8| [inline, 0, 3, 1, 2, 2, 0, 40, 9, 1, 30, 20, 1, 50, 5];
     (0..12u8).map(|kind| [&work(kind % 3)[..], &[kind, 0, kind, 1, 100, 1, 3, 0, 7]].concat()).collect()
 }

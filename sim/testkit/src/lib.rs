@@ -5,10 +5,12 @@ pub mod certificates;
 pub mod generate;
 pub mod histogram;
 pub mod model;
+mod noise;
 mod port;
 mod request;
 pub mod transcript;
 pub mod users;
 
+pub use noise::noise;
 pub use port::free_port;
 pub use request::{Failure, Request, Response};

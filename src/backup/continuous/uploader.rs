@@ -1,8 +1,10 @@
 //! The leader's uploads: the log, and bases between them.
 
 use std::io;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
+
+use bytes::Bytes;
 
 use super::Backup;
 use super::backlog::Backlog;
@@ -13,11 +15,11 @@ use crate::backup::archive::{Archive, BackupSettings, End, History, Loss, Object
 use crate::raft::{AppliedState, Consensus};
 use crate::runtime::{Instant, Runtime, lock, yield_to_io};
 use crate::store::codec::log::piece::{self, LogPiece, Mark};
-use crate::store::codec::snapshot;
-use crate::store::{Caching, LoadError};
+use crate::store::codec::{Encoding, snapshot};
+use crate::store::{Caching, LoadError, encode_rows};
 use crate::types::{BackupEnd, KeyValue, LogPosition, Revision};
 
-/// Size of a piece of the log, and of a part of a base.
+/// Size of a piece of the log, and of a part of a base, without compression.
 const OBJECT_BYTES: usize = 4 * 1024 * 1024;
 /// Time between two attempts to reach the backup.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -61,7 +63,7 @@ struct Place {
     has_base: bool,
     /// Whether the log continues an earlier base, so that it can be restored without this section's.
     has_earlier_base: bool,
-    /// Uploads and bytes of the log since the section began.
+    /// Uploads and uncompressed bytes of the log since the section began.
     pieces: usize,
     bytes: u64,
 }
@@ -339,10 +341,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
                     .is_sorted_by(|a, b| a < b),
                 "a piece marks only its own entries, in order"
             );
-            // Besides other work: a piece of a busy log has thousands of entries.
-            let encoded = R::spawn_blocking("encode log", move || piece::encode(&piece)).await;
-            let content = encoded.expect("the log is encoded");
-            let bytes = content.len() as u64;
+            let (content, bytes) = self.encode_log(piece).await;
             self.store(history, section, Object::Log { first, last: last.index }, content).await;
             self.backlog.saved(last.index);
             self.consensus.keep_log(Some(self.backlog.first_needed()));
@@ -352,6 +351,18 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             }
             self.report_end();
         }
+    }
+
+    /// The object with `piece`, and its size without compression.
+    async fn encode_log(&self, piece: LogPiece) -> (Vec<u8>, u64) {
+        let encoding = self.consensus.applied_state().map(|applied| Encoding::of(&applied.view));
+        let encode = move || {
+            let plain = piece::encode(&piece);
+            let bytes = plain.len() as u64;
+            (if encoding == Some(Encoding::Compressed) { piece::compress(&plain) } else { plain }, bytes)
+        };
+        // Besides other work: a piece of a busy log has thousands of entries.
+        R::spawn_blocking("encode log", encode).await.expect("the log is encoded")
     }
 
     /// Uploads the log if it is time. Called between other uploads.
@@ -415,24 +426,26 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         let view = &applied.view;
         let (mut head, mut records) = (applied.head_chunks::<R>().await, view.records());
         let (mut content, mut part, mut rows, mut is_last) = (Vec::new(), 0, 0, false);
+        // A reader may decompress a whole part.
+        let (mut plain_bytes, encoding) = (0, Encoding::of(view));
         while !is_last {
-            let chunk = match head.next() {
-                Some(chunk) => chunk,
+            let chunks = match head.next() {
+                Some(chunk) => vec![chunk],
                 None => {
-                    let Some(batch) = self.load(snapshot::next_batch(&mut records)).await else {
-                        return false;
-                    };
-                    (rows, is_last) = (rows + batch.len() as u64, batch.is_empty());
+                    let run = snapshot::next_run(&mut records, encoding);
+                    (rows, is_last) = (rows + run.len() as u64, run.is_empty());
+                    plain_bytes += run.iter().map(KeyValue::data_bytes).sum::<usize>();
                     if is_last {
-                        snapshot::end_chunk(rows, view.digest())
+                        vec![snapshot::end_chunk(rows, view.digest())]
                     } else {
-                        snapshot::rows_chunk(&batch)
+                        let Some(chunks) = self.encode_rows(run.into(), encoding).await else { return false };
+                        chunks
                     }
                 }
             };
-            content.extend_from_slice(&chunk);
-            if is_last || content.len() >= OBJECT_BYTES || buggify!("short part of a base") {
-                part += 1;
+            chunks.iter().for_each(|chunk| content.extend_from_slice(chunk));
+            if is_last || content.len().max(plain_bytes) >= OBJECT_BYTES || buggify!("short part of a base") {
+                (part, plain_bytes) = (part + 1, 0);
                 self.store_part(history, section, Object::Base { part, is_last }, &content).await;
                 content.clear();
             }
@@ -451,12 +464,12 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         true
     }
 
-    /// The records with their values. `None` if one is lost, or missing for a minute. The log is uploaded meanwhile.
-    async fn load(&mut self, records: Vec<KeyValue>) -> Option<Vec<KeyValue>> {
+    /// The chunks of `records`. `None` if a value is lost, or missing for a minute. The log is uploaded meanwhile.
+    async fn encode_rows(&mut self, records: Arc<[KeyValue]>, encoding: Encoding) -> Option<Vec<Bytes>> {
         let began = R::now();
         let error = loop {
-            match self.consensus.values().load(&records, Caching::Bypass).await {
-                Ok(loaded) => return Some(loaded),
+            match encode_rows(self.consensus.values(), records.clone(), encoding).await {
+                Ok(chunks) => return Some(chunks),
                 Err(LoadError::Unavailable(_)) if R::now() - began < REPAIR_TIMEOUT => {
                     R::sleep(RETRY_PAUSE).await
                 }

@@ -17,7 +17,7 @@ use crate::state::v2;
 use crate::state::{State, StateMeta, View};
 use crate::store::checkpoint::{Incoming, Opened, Staged, Tables};
 use crate::store::codec::membership::{self, Membership};
-use crate::store::codec::snapshot;
+use crate::store::codec::{Encoding, snapshot};
 use crate::store::wal::{Wal, WalOptions};
 use crate::types::LogPosition;
 use crate::types::limits::SAFEGUARDS_LEVEL;
@@ -84,11 +84,12 @@ async fn download<R: Runtime>(
     (archive, mut values): (&Archive, ArchivedValues),
     mut incoming: Incoming<R>,
 ) -> Result<Staged, Box<dyn std::error::Error + Send + Sync>> {
-    let mut records = view.physical_records(0).peekable();
+    let (mut records, encoding) = (view.physical_records(0).peekable(), Encoding::of(view));
     while records.peek().is_some() {
         let batch = snapshot::next_batch(&mut records);
         values.fill(archive, &batch).await.map_err(String::from)?;
-        incoming = R::spawn_blocking("checkpoint", move || incoming.add(&batch).map(|()| incoming)).await??;
+        incoming = R::spawn_blocking("checkpoint", move || incoming.add(&batch, encoding).map(|()| incoming))
+            .await??;
     }
     Ok(R::spawn_blocking("checkpoint", move || incoming.stage()).await??)
 }

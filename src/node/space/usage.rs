@@ -29,7 +29,11 @@ impl<R: Runtime> Node<R> {
             usage.allowances.retain(|row| inspecting.or_else(|_| may_read(view, &row.prefix)).is_ok());
             Ok((usage, view.revision()))
         });
-        let (usage, revision) = survey.await??;
+        let (mut usage, revision) = survey.await??;
+        // How well its values compress beside those of others would tell a tenant about them.
+        if inspecting.is_ok() {
+            usage.table_bytes = self.inner.consensus.values().table_bytes();
+        }
         self.pay_for_keys(usage.total.map_or(0, |total| total.versions));
         Ok((usage, self.header(revision)))
     }

@@ -9,6 +9,7 @@ use super::*;
 use crate::backup::archive::{
     Archive, BackupKey, BackupSettings, Directory, Target, audit, status, unreadable_sections,
 };
+use crate::tests::shows;
 use crate::types::Error;
 use crate::types::limits::{DELEGATION_LEVEL, MAX_LEVEL};
 
@@ -63,8 +64,7 @@ impl Cluster {
     }
 
     fn has_cleartext(&self) -> bool {
-        let is_clear =
-            |path: &PathBuf| std::fs::read(path).is_ok_and(|it| it.windows(6).any(|it| it == b"secret"));
+        let is_clear = |path: &PathBuf| std::fs::read(path).is_ok_and(|it| shows(&it, "secret"));
         files(&self.root.join("backup")).iter().any(is_clear)
     }
 }

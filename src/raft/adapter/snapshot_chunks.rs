@@ -7,14 +7,16 @@ use bytes::Bytes;
 
 use crate::runtime::{Runtime, yield_to_io};
 use crate::state::View;
-use crate::store::codec::{resume, snapshot};
-use crate::store::{Caching, LoadError, Values};
+use crate::store::codec::{Encoding, resume, snapshot};
+use crate::store::{LoadError, Values, encode_rows};
 use crate::types::{KeyValue, LogPosition, Revision};
 
 /// Records in one list of those that the receiver keeps.
 const KEPT_RECORDS: usize = 4096;
-/// Chunks that are read and encoded at the same time, while an earlier one is sent.
+/// Runs of records that are read and encoded at the same time, while an earlier one is sent...
 const ENCODERS: usize = 3;
+/// ... unless they have this much without compression.
+const ENCODED_BYTES: usize = 12 << 20;
 
 /// The state with its place in the log.
 #[derive(Clone)]
@@ -84,24 +86,24 @@ pub async fn send_chunks<R: Runtime, S: ChunkSink>(
         sink.send(resume::encode_kept(&kept)).await?;
         yield_to_io::<R>().await;
     }
-    let mut encoders = VecDeque::new();
+    let (mut encoders, mut encoded_bytes, encoding) = (VecDeque::new(), 0, Encoding::of(view));
     loop {
-        while encoders.len() < ENCODERS && records.peek().is_some() {
-            let batch = snapshot::next_batch(&mut records);
-            rows += batch.len() as u64;
-            encoders.push_back(R::spawn("snapshot chunk", encode(values.clone(), batch)));
+        while encoders.len() < ENCODERS && encoded_bytes < ENCODED_BYTES && records.peek().is_some() {
+            let (run, values) = (snapshot::next_run(&mut records, encoding), values.clone());
+            let bytes: usize = run.iter().map(KeyValue::data_bytes).sum();
+            (rows, encoded_bytes) = (rows + run.len() as u64, encoded_bytes + bytes);
+            let encode = async move { encode_rows(&values, run.into(), encoding).await };
+            encoders.push_back((R::spawn("snapshot chunk", encode), bytes));
         }
-        let Some(oldest) = encoders.pop_front() else { break };
-        match oldest.await.unwrap_or_else(|_| R::crash("encoding a snapshot panicked")) {
-            Ok(chunk) => sink.send(chunk).await?,
+        let Some((oldest, bytes)) = encoders.pop_front() else { break };
+        let chunks = match oldest.await.unwrap_or_else(|_| R::crash("encoding a snapshot panicked")) {
+            Ok(chunks) => chunks,
             Err(error) => return Err(sink.fail(error).await),
+        };
+        encoded_bytes -= bytes;
+        for chunk in chunks {
+            sink.send(chunk).await?;
         }
     }
     sink.send(snapshot::end_chunk(rows, view.digest())).await
-}
-
-async fn encode<R: Runtime>(values: Arc<Values<R>>, batch: Vec<KeyValue>) -> Result<Bytes, LoadError> {
-    let loaded = values.load(&batch, Caching::Bypass).await?;
-    let chunk = R::spawn_blocking("snapshot", move || snapshot::rows_chunk(&loaded)).await;
-    Ok(chunk.unwrap_or_else(|_| R::crash("encoding a snapshot panicked")))
 }

@@ -54,6 +54,7 @@ pub(crate) fn usage(view: &View, grouping: &Grouping) -> UsageResponse {
         header: Some(ResponseHeader { revision: view.revision(), ..ResponseHeader::default() }),
         compact_revision: view.compact_revision().max(0),
         db_size: view.size_bytes(),
+        table_bytes: 0,
         total: Some(survey.total),
         prefixes: largest_first(&Vec::from_iter(in_key_order.into_values())),
         largest_keys: survey.largest.rows.into_values().collect(),

@@ -23,6 +23,7 @@ use super::schedule::{Apply, Batch, Event, LONG_WAIT, Schedule};
 use super::{Replica, Store};
 use crate::runtime::{Instant, Observation, Runtime, SlowLog, lock, timeout, yield_to_io};
 use crate::state::View;
+use crate::types::limits::COMPRESSION_LEVEL;
 use crate::types::{LogPosition, Steps};
 
 /// The part of the memory that unsaved values may take while saves are slow.
@@ -138,6 +139,10 @@ impl<R: Runtime> Applier<R> {
                 self.newest_level
             ));
         }
+        assert!(
+            self.newest_level >= COMPRESSION_LEVEL || !store.activity.is_compressed(),
+            "a member of an earlier release finds no compressed table"
+        );
         store.cluster.applied(replica.state.members(), last.index);
         let touched = replica.state.take_touched_leases();
         replica.changes.leases.extend(touched);

@@ -1,10 +1,12 @@
 //! What the checkpoint reports of itself to other tasks and to metrics.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use super::garbage::Garbage;
 use crate::metrics::{Counter, Histogram, Page};
 use crate::runtime::channel::Notify;
+use crate::types::PackCache;
 
 /// Shared by the checkpoint, its files, and those who read them.
 pub(crate) struct Activity {
@@ -13,6 +15,7 @@ pub(crate) struct Activity {
     /// Notified when a corrupt value gives reason to verify all files now.
     pub scrub_due: Notify,
     pub garbage: Garbage,
+    pub(super) packs: Arc<PackCache>,
     /// Whether entries will soon have to wait for the running save, which then syncs less often.
     pub is_save_urgent: AtomicBool,
     /// The main revision of the last save.
@@ -22,6 +25,10 @@ pub(crate) struct Activity {
     pub reserved_bytes: AtomicU64,
     pub(super) live_bytes: AtomicU64,
     pub(super) garbage_bytes: AtomicU64,
+    /// What the live bytes would be without compression.
+    pub(super) plain_bytes: AtomicU64,
+    /// Whether the durable manifest lists a compressed block.
+    pub(super) is_compressed: AtomicBool,
     /// Seconds that writing the manifest and switching to it take, with one sync each as in a commit of etcd.
     pub(super) commit_seconds: Histogram,
     /// The same with the tables, whose syncs are spread out to leave the disk to the log.
@@ -43,12 +50,15 @@ impl Default for Activity {
             rewrite_due: Notify::new(),
             scrub_due: Notify::new(),
             garbage: Garbage::default(),
+            packs: Arc::default(),
             is_save_urgent: AtomicBool::new(false),
             saved_revision: AtomicI64::new(0),
             tables: AtomicU64::new(0),
             reserved_bytes: AtomicU64::new(0),
             live_bytes: AtomicU64::new(0),
             garbage_bytes: AtomicU64::new(0),
+            plain_bytes: AtomicU64::new(0),
+            is_compressed: AtomicBool::new(false),
             commit_seconds: Histogram::milliseconds(),
             save_seconds: Histogram::doubling(0.004, 16),
             rewritten_bytes: Counter::default(),
@@ -73,6 +83,11 @@ impl Activity {
         (self.live_bytes.load(Ordering::Relaxed), self.garbage_bytes.load(Ordering::Relaxed))
     }
 
+    /// Whether earlier releases cannot read the tables.
+    pub fn is_compressed(&self) -> bool {
+        self.is_compressed.load(Ordering::Acquire)
+    }
+
     pub fn metrics(&self, page: &mut Page) {
         let help = "Time that committing a written checkpoint takes. Requests do not wait for it.";
         page.histogram("etcd_disk_backend_commit_duration_seconds", help)
@@ -88,6 +103,10 @@ impl Activity {
         page.gauge("etched_storage_live_bytes", "Bytes of the tables that hold records.").value(live);
         page.gauge("etched_storage_garbage_bytes", "Bytes of the tables that compaction has freed.")
             .value(garbage);
+        page.gauge("etched_storage_uncompressed_bytes", "What the live bytes would be without compression.")
+            .value(self.plain_bytes.load(Ordering::Relaxed));
+        page.counter("etched_storage_decompressions_total", "Packs of values that reads have decompressed.")
+            .value(self.packs.decompressions());
         self.garbage.metrics(page);
         let counters = [
             ("etched_storage_rewritten_bytes_total", "Bytes copied to new tables.", &self.rewritten_bytes),

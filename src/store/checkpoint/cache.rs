@@ -1,18 +1,22 @@
 //! The saved values that are in memory. Each is held by its record, so a hit takes no shared lock. The cache only decides
 //! which ones go, in the order of their arrival, with a second chance for those that were used.
+//!
+//! Decompressed packs take their memory from the values for as long as scans use them.
 
 use std::collections::VecDeque;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use crate::metrics::Page;
 use crate::runtime::{MachineMemory, lock};
-use crate::types::{Gauges, KeyValue};
+use crate::types::{Gauges, KeyValue, PackCache};
 
 /// The default capacity is this part of the memory...
 const MEMORY_PART: u64 = 16;
 /// ... but no more than this. The operating system caches the tables in what is left.
 const MAX_DEFAULT_BYTES: u64 = 64 << 20;
+/// Packs get the same part up to this size, whatever the capacity. That is enough for a list of 4 GB in any order.
+const MAX_PACK_BYTES: u64 = 32 << 20;
 /// Memory of a cached value besides its bytes.
 const ENTRY_BYTES: u64 = 48;
 /// Used values that are passed over for one new value. Readers mark records all the time, and Raft's thread may be waiting.
@@ -26,6 +30,8 @@ pub(crate) struct Cache {
     capacity: AtomicU64,
     /// Whether the member needs the memory for other things.
     is_suspended: AtomicBool,
+    packs: Arc<PackCache>,
+    pack_capacity: u64,
 }
 
 /// Allocators round sizes up by an eighth on average.
@@ -35,11 +41,12 @@ fn cost(record: &KeyValue) -> u64 {
 
 impl Cache {
     /// A cache with the default capacity.
-    pub(super) fn new(memory: Option<MachineMemory>) -> Cache {
-        let capacity =
-            memory.map_or(u64::MAX, |memory| memory.total_bytes / MEMORY_PART).min(MAX_DEFAULT_BYTES);
+    pub(super) fn new(memory: Option<MachineMemory>, packs: Arc<PackCache>) -> Cache {
+        let part = memory.map_or(u64::MAX, |memory| memory.total_bytes / MEMORY_PART);
+        let (capacity, pack_capacity) = (part.min(MAX_DEFAULT_BYTES), part.min(knob!(MAX_PACK_BYTES, 1000)));
+        packs.set_capacity(pack_capacity);
         let (records, bytes, is_suspended) = Default::default();
-        Cache { records, bytes, capacity: AtomicU64::new(capacity), is_suspended }
+        Cache { records, bytes, capacity: AtomicU64::new(capacity), is_suspended, packs, pack_capacity }
     }
 
     /// It gets at most half of `memory`.
@@ -58,6 +65,7 @@ impl Cache {
 
     /// Empties the cache and keeps it empty, or ends that. Blocks.
     pub fn suspend(&self, is_suspended: bool) {
+        self.packs.set_capacity(if is_suspended { 0 } else { self.pack_capacity });
         if !self.is_suspended.swap(is_suspended, Ordering::Relaxed) && is_suspended {
             self.shrink_to(&mut lock(&self.records), 0);
         }
@@ -81,9 +89,23 @@ impl Cache {
         }
     }
 
+    /// Makes up for the packs that a read has decompressed, unless that would mean waiting for another thread.
+    pub fn yield_to_packs(&self) {
+        if self.bytes() > self.room()
+            && let Ok(mut records) = self.records.try_lock()
+        {
+            self.shrink_to(&mut records, self.room());
+        }
+    }
+
+    /// The memory for values, of which packs take up to half.
+    fn room(&self) -> u64 {
+        let capacity = if self.is_suspended() { 0 } else { self.capacity() };
+        capacity - self.packs.bytes().min(capacity / 2)
+    }
+
     fn admit_to(&self, records: &mut VecDeque<KeyValue>, record: &KeyValue) {
-        let capacity = if self.is_suspended() { 0 } else { self.capacity.load(Ordering::Relaxed) };
-        let Some(left) = capacity.checked_sub(cost(record)) else { return record.evict() };
+        let Some(left) = self.room().checked_sub(cost(record)) else { return record.evict() };
         self.shrink_to(records, left);
         self.bytes.fetch_add(cost(record), Ordering::Relaxed);
         records.push_back(record.clone());
@@ -126,11 +148,14 @@ impl Cache {
         // An idle member's cache is full, and not a leak.
         let excess = self.bytes().saturating_sub(self.capacity.load(Ordering::Relaxed));
         gauges.add("cache.excess_bytes", usize::try_from(excess).unwrap_or(usize::MAX)).limit(0);
+        gauges.add("cache.pack_bytes", usize::try_from(self.packs.bytes()).unwrap_or(usize::MAX));
     }
 
     pub fn metrics(&self, page: &mut Page) {
         page.gauge("etched_value_cache_bytes", "Memory of the cached values.").value(self.bytes());
-        page.gauge("etched_value_cache_capacity_bytes", "The limit of that memory.")
+        page.gauge("etched_value_cache_pack_bytes", "Memory of the decompressed packs of values.")
+            .value(self.packs.bytes());
+        page.gauge("etched_value_cache_capacity_bytes", "The limit of the cached values' memory.")
             .value(self.capacity.load(Ordering::Relaxed));
     }
 }

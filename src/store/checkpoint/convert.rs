@@ -8,6 +8,7 @@ use super::tables::{Staged, Tables};
 use super::writer::TableWriter;
 use super::{CheckpointError, DIRECTORY, Loaded, MANIFEST, copies, incoming, reserve};
 use crate::runtime::{Disk, Runtime, fit_to_volume};
+use crate::store::codec::Encoding;
 use crate::types::KeyValue;
 
 /// Takes the records of a checkpoint in revision order.
@@ -41,7 +42,7 @@ async fn copy<R: Runtime>(
 ) -> Result<(), CheckpointError> {
     let folder = tables.folder.clone();
     let copied = R::spawn_blocking("checkpoint", move || {
-        let mut writer = TableWriter::new(folder.clone(), None, u64::MAX);
+        let mut writer = TableWriter::new(folder.clone(), None, Encoding::Plain, u64::MAX);
         let loaded = read(&mut |record| {
             writer.add(record).map(|()| folder.settle(std::mem::take(&mut writer.placed)))
         })?;

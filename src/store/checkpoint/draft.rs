@@ -1,5 +1,5 @@
 //! Tables that are written while records are imported, before their state exists. That saves a second pass over the
-//! values.
+//! values. They are plain, because clients wait for the import; rewrites compress them later.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::layout::{Layout, Table};
 use super::tables::{Drafted, Tables};
 use super::writer::TableWriter;
 use crate::runtime::Runtime;
-use crate::types::{KeyValue, Revision};
+use crate::types::{KeyValue, Revision, Value};
 
 /// It leaves the places of the records' values as they are, so it can be given up at any time.
 pub(crate) struct Draft<R: Runtime> {
@@ -35,7 +35,7 @@ impl<R: Runtime> Draft<R> {
             self.discard();
         }
         if let Ok(Some(writer)) = &mut self.writer
-            && let Err(error) = writer.push(record, if record.summary().is_some() { value } else { &[] })
+            && let Err(error) = writer.push(record, Value::Borrowed(value))
         {
             self.writer = Err(error);
         }

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, Weak};
 use super::activity::Activity;
 use super::error::CheckpointError;
 use crate::runtime::{BlockFile, Disk, OpenMode, is_disk_full, lock};
-use crate::types::{Place, RELEASED, ValueFile};
+use crate::types::{PackCache, RELEASED, ValueFile};
 
 /// The descriptors that a member keeps open. Reads and writes in progress may each have one more.
 pub(super) const MAX_DESCRIPTORS: usize = if cfg!(any(test, mutants)) { 8 } else { 64 };
@@ -119,10 +119,9 @@ impl OpenFile {
         CheckpointError::io(&self.name, error)
     }
 
-    /// The place of the value at `offset`, which is from main revision `revision`.
-    pub fn place(self: &Arc<Self>, revision: i64, offset: u64) -> Place {
+    /// Notes that a record of main revision `revision` has its value here.
+    pub fn note_value(&self, revision: i64) {
         self.first_revision.fetch_min(revision, Ordering::Relaxed);
-        Place { file: self.clone(), offset }
     }
 
     /// Blocks.
@@ -206,6 +205,10 @@ impl ValueFile for OpenFile {
 
     fn note_hit(&self) {
         self.activity.hits.increment();
+    }
+
+    fn pack_cache(&self) -> Option<&PackCache> {
+        Some(&self.activity.packs)
     }
 
     fn note_damage(&self) {

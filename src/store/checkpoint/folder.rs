@@ -100,26 +100,28 @@ impl<R: Runtime> Folder<R> {
         descriptors: Option<usize>,
     ) -> Arc<Self> {
         let last = names.iter().filter_map(|name| number_in(name)).max().unwrap_or(0);
+        let activity = Arc::<Activity>::default();
         Arc::new(Folder {
             descriptors: Descriptors::new(disk.clone(), descriptors),
             placeholders: Placeholders::new(disk.clone()),
             disk,
-            activity: Arc::default(),
-            cache: Arc::new(Cache::new(R::memory())),
+            cache: Arc::new(Cache::new(R::memory(), activity.packs.clone())),
+            activity,
             least_table_bytes: table_bytes,
             next_number: AtomicU64::new(last.saturating_add(1)),
             files: Mutex::default(),
         })
     }
 
-    /// The size at which a table is full.
+    /// The size at which a table is full, without compression.
     pub fn table_bytes(&self) -> u64 {
         self.table_bytes_after(0)
     }
 
     /// The same after `unlisted_bytes` that no manifest has yet, as during a restore or a catch-up.
     pub fn table_bytes_after(&self, unlisted_bytes: u64) -> u64 {
-        self.least_table_bytes.max((self.activity.live_and_garbage_bytes().0 + unlisted_bytes) / MANY_TABLES)
+        self.least_table_bytes
+            .max((self.activity.plain_bytes.load(Ordering::Relaxed) + unlisted_bytes) / MANY_TABLES)
     }
 
     /// Above the numbers of all files so far.
@@ -182,6 +184,7 @@ impl<R: Runtime> Folder<R> {
     /// Removes the files that nothing claims or holds.
     pub async fn sweep(self: &Arc<Self>) {
         self.activity.garbage.release_values(Vec::new());
+        self.activity.packs.forget_unused();
         if lock(&self.files).iter().all(|file| file.claim.strong_count() > 0) {
             self.activity.garbage.hold_tables(&[], self.space(u64::MAX));
             return;

@@ -11,6 +11,7 @@ use super::reader::{Named, load_tables};
 use super::tables::{Staged, Tables, temporary, write_temporary};
 use super::writer::TableWriter;
 use crate::runtime::{Departure, Disk, OpenMode, Runtime};
+use crate::store::codec::Encoding;
 use crate::store::codec::manifest::{self, TableRef};
 use crate::types::{KeyValue, Revision};
 
@@ -96,12 +97,12 @@ impl<R: Runtime> Incoming<R> {
     }
 
     /// Appends records, which must be in order and follow [`Incoming::held`]. Their large values leave memory. Blocks.
-    pub fn add(&mut self, records: &[KeyValue]) -> Result<(), CheckpointError> {
+    pub fn add(&mut self, records: &[KeyValue], encoding: Encoding) -> Result<(), CheckpointError> {
         for record in records {
             assert!(record.revision() > self.held(), "a snapshot continues behind what the member holds");
             self.records.push(record.clone());
-            self.writer.add(record)?;
         }
+        self.writer.add_all(records, encoding)?;
         self.evict_written();
         Ok(())
     }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::folder::Claim;
 use crate::state::View;
+use crate::store::codec::Encoding;
 use crate::store::codec::manifest::{BlockRef, TableRef};
 use crate::store::codec::table::Revisions;
 use crate::types::{KeyValue, Revision};
@@ -42,6 +43,8 @@ impl Live {
 #[derive(Clone)]
 pub(super) struct Block {
     pub stored: BlockRef,
+    /// Its length without compression.
+    pub plain_bytes: u64,
     /// Of all its entries, as [`Revisions`] encodes them.
     pub revisions: Bytes,
     /// Of all its entries.
@@ -49,10 +52,18 @@ pub(super) struct Block {
     pub live: Live,
 }
 
+/// `bytes * numerator / denominator`, without an overflow in between.
+fn scale(bytes: u64, numerator: u64, denominator: u64) -> u64 {
+    (u128::from(bytes) * u128::from(numerator) / u128::from(denominator.max(1))) as u64
+}
+
 impl Block {
+    fn stored_bytes(&self) -> u64 {
+        self.stored.value_bytes + self.stored.index_bytes
+    }
+
     fn live_bytes(&self) -> u64 {
-        let bytes = u128::from(self.stored.value_bytes + self.stored.index_bytes);
-        (bytes * u128::from(self.live.weight) / u128::from(self.weight.max(1))) as u64
+        scale(self.stored_bytes(), self.live.weight, self.weight)
     }
 
     /// Marks the entries as removed that `view` lacks, and those after main revision `upto`.
@@ -107,6 +118,17 @@ impl Table {
         self.length - self.live_bytes()
     }
 
+    /// An estimate of what some of its `bytes` would be without compression. Tables are filled and rewritten by that
+    /// measure, so that the work on one does not grow with the compression ratio.
+    pub fn uncompressed(&self, bytes: u64) -> u64 {
+        let plain_bytes = self.blocks.iter().map(|block| block.plain_bytes).sum();
+        scale(bytes, plain_bytes, self.blocks.iter().map(Block::stored_bytes).sum())
+    }
+
+    pub fn has_only(&self, encoding: Encoding) -> bool {
+        self.blocks.iter().all(|block| block.stored.encoding == encoding)
+    }
+
     /// From its first live record to its last.
     pub fn revisions(&self) -> RangeInclusive<Revision> {
         let (first, last) = self.blocks.first().zip(self.blocks.last()).expect("a table has a block");
@@ -154,6 +176,11 @@ impl Layout {
     pub fn insert(&mut self, tables: Vec<Table>) {
         self.tables.extend(tables);
         self.tables.sort_by_key(|table| *table.revisions().start());
+    }
+
+    /// The sum of `bytes` over the tables, without compression.
+    pub fn uncompressed(&self, bytes: fn(&Table) -> u64) -> u64 {
+        self.tables.iter().map(|table| table.uncompressed(bytes(table))).sum()
     }
 
     pub fn record_count(&self) -> usize {

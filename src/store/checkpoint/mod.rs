@@ -1,6 +1,6 @@
 //! The checkpoint: the state on disk, so that the log can be purged and large values need not be in memory.
 //!
-//! A *manifest* lists *tables*, which hold the records in revision order (`codec/manifest`, `codec/table`). A save appends
+//! A *manifest* lists *tables*, which hold the records in revision order (`codec/manifest`, `codec/block`). A save appends
 //! the new records to the last table and replaces the manifest, which is its only commit point. Bytes that a manifest
 //! refers to never change. A record that compaction has removed is only marked there, until its table is rewritten.
 //!
@@ -15,7 +15,7 @@
 //! - `reserve`: the space that freeing a full disk takes
 //! - `convert`: the tables of a checkpoint that `legacy` converts
 //!
-//! Records arrive in revision order and the index is in memory, so nothing on the disk needs sorting or searching, and
+//! Records arrive in revision order and the index is in memory, so nothing on the disk needs merging or searching, and
 //! tables do without a B-tree or an LSM tree. A restart reads their indexes, and no large values.
 
 mod activity;
@@ -57,7 +57,7 @@ pub use fuzzing::{verify_tables, write_tables};
 pub(crate) use garbage::Garbage;
 pub(crate) use incoming::Incoming;
 pub(crate) use open::Opened;
-pub(crate) use peek::{peek_manifest, peek_meta, peek_state};
+pub(crate) use peek::{peek_manifest, peek_meta, peek_state, peek_table_bytes};
 pub(crate) use reader::read_manifest_rows;
 pub(crate) use remains::{Remains, read_remains};
 pub(crate) use reserve::remove_reserve;

@@ -9,6 +9,7 @@ use super::leases::SavedLeases;
 use super::tables::{Tables, temporary};
 use super::{CheckpointError, DIRECTORY, Loaded, MANIFEST, corrupt, reader, remove};
 use crate::runtime::{BlockFile, Disk, OpenMode, Runtime, fit_to_volume};
+use crate::store::codec::Encoding;
 use crate::store::placeholders::is_placeholder;
 
 /// An open checkpoint.
@@ -83,7 +84,7 @@ fn load<R: Runtime>(
         let (loaded, layout, leases, v2) = reader::load(&folder, manifest)?;
         layout.tables.iter().try_for_each(|table| cut_tail(&folder, table))?;
         let mut tables = Tables::new(folder.clone(), layout, leases, Some(checksum));
-        tables.v2 = v2;
+        (tables.v2, tables.encoding) = (v2, Some(Encoding::of(&loaded.state.view())));
         (tables, Some(loaded))
     } else {
         (Tables::new(folder.clone(), Layout::default(), SavedLeases::default(), None), None)

@@ -18,6 +18,12 @@ pub(crate) async fn peek_manifest<R: Runtime>(disk: &R::Disk) -> Result<Option<M
     Ok(if_usable(read.map_err(|_| CheckpointError::Stopped)?)?.map(|manifest| manifest.meta))
 }
 
+/// The disk space of the tables that the manifest of the data directory `disk` lists; 0 if there is none. Blocks.
+pub(crate) fn peek_table_bytes(disk: &impl Disk) -> u64 {
+    let manifest = copies::any_manifest(&disk.subdirectory(DIRECTORY));
+    manifest.map_or(0, |manifest| manifest.tables.iter().map(|table| table.length).sum())
+}
+
 /// The content of the checkpoint in `folder`. Its large values stay on the disk. Blocks.
 pub(crate) fn peek_state<R: Runtime>(folder: R::Disk) -> Result<Loaded, CheckpointError> {
     let (manifest, _) = reader::read_manifest(&folder)?;

@@ -16,11 +16,12 @@ use super::{Loaded, MANIFEST, Row};
 use crate::runtime::{BlockFile, Disk, OpenMode, Runtime};
 use crate::state::State;
 use crate::state::v2;
+use crate::store::codec::block::{Index, Location};
 use crate::store::codec::manifest::{self, BlockRef, LeaseFileRef, Manifest, TableRef};
-use crate::store::codec::table::{Entry, Revisions, decode_entry};
+use crate::store::codec::table::{Entry, Revisions};
 use crate::store::codec::v2::Assembler;
 use crate::store::codec::{CodecError, frame};
-use crate::types::{KeyValue, LeaseRecord, Revision};
+use crate::types::{KeyValue, LeaseRecord, PackId, Revision};
 
 /// A file with its name.
 #[derive(Clone, Copy)]
@@ -45,8 +46,18 @@ impl Named<'_> {
         stored: u32,
     ) -> Result<Vec<u8>, CheckpointError> {
         let bytes = self.read(offset, length)?;
-        match crc32c::crc32c(&bytes) {
-            computed if computed == stored => Ok(bytes),
+        self.check(subject, offset, &bytes, stored).map(|()| bytes)
+    }
+
+    fn check(
+        self,
+        subject: &'static str,
+        offset: u64,
+        bytes: &[u8],
+        stored: u32,
+    ) -> Result<(), CheckpointError> {
+        match crc32c::crc32c(bytes) {
+            computed if computed == stored => Ok(()),
             computed => {
                 let part = format!("{} at offset {offset}", self.0);
                 Err(CheckpointError::corrupt(&part, CodecError::Checksum { subject, stored, computed }))
@@ -93,34 +104,62 @@ impl Named<'_> {
         store.finish().map_err(corrupt)
     }
 
-    /// The large value of `entry`, which is at `offset`, or its inline value.
-    pub fn read_value(self, entry: &Entry<'_>, offset: u64) -> Result<Vec<u8>, CheckpointError> {
-        let Some(large) = entry.large else { return Ok(entry.inline.to_vec()) };
-        self.read_checked("value", offset, large.length.into(), large.checksum)
-    }
-
-    /// Calls `visit` with each entry of a block, the offset of its large value, and whether it is live.
-    pub fn for_each_entry(
+    /// Passes the index of `block` to `read`.
+    fn with_index<T>(
         self,
         block: &BlockRef,
-        mut visit: impl FnMut(Entry<'_>, u64, bool),
-    ) -> Result<(), CheckpointError> {
-        let index = self.read_index(block)?;
-        let (mut rest, mut offset, mut number) = (&index[..], block.offset, 0);
-        while !rest.is_empty() {
-            let entry = decode_entry(&mut rest).map_err(|error| CheckpointError::corrupt(self.0, error))?;
-            let end = offset + entry.large.map_or(0, |large| u64::from(large.length));
-            if end > block.offset + block.value_bytes {
-                let reason = format!("a value at offset {offset} lies outside its block");
-                return Err(CheckpointError::corrupt(
-                    self.0,
-                    CodecError::Malformed { subject: "table index", reason },
-                ));
+        read: impl FnOnce(&Index<'_>) -> Result<T, CodecError>,
+    ) -> Result<T, CheckpointError> {
+        let stored = self.read_index(block)?;
+        let index = Index::decode(&stored, block.encoding, block.value_bytes);
+        index.and_then(|index| read(&index)).map_err(|error| CheckpointError::corrupt(self.0, error))
+    }
+
+    fn read_pack(self, PackId { offset, summary, .. }: PackId) -> Result<Vec<u8>, CheckpointError> {
+        summary.unpack(&self.read(offset, summary.stored_bytes.into())?).map_err(|error| {
+            let error = CodecError::Malformed { subject: "pack", reason: error.to_string() };
+            CheckpointError::corrupt(&format!("{} at offset {offset}", self.0), error)
+        })
+    }
+
+    /// Calls `visit` with each live entry of a block and its value, in the order of their bytes. Returns the block's length
+    /// without compression.
+    pub fn for_each_value(
+        self,
+        block: &BlockRef,
+        mut visit: impl FnMut(Entry<'_>, Result<&[u8], &CheckpointError>),
+    ) -> Result<u64, CheckpointError> {
+        self.with_index(block, |index| {
+            let (mut large, mut numbers) = (Vec::new(), 0..);
+            index.for_each(|entry, location| match location.zip(entry.large) {
+                _ if numbers.next().is_some_and(|number| block.is_removed(number)) => {}
+                Some((location, summary)) => large.push((location, summary, entry)),
+                None => visit(entry, Ok(entry.inline)),
+            })?;
+            large.sort_by_key(|(location, ..)| *location);
+            let packs: Vec<PackId> = index.packs.ids(block.offset).collect();
+            // What was read last, with its offset.
+            let mut last = (u64::MAX, Ok(Vec::new()));
+            for (location, summary, entry) in large {
+                let (at, inside) = match location {
+                    Location::Raw(offset) => {
+                        last = (u64::MAX, self.read(block.offset + offset, summary.length.into()));
+                        (block.offset + offset, 0)
+                    }
+                    Location::Packed { pack, offset } => {
+                        let pack = packs[pack as usize];
+                        if last.0 != pack.offset {
+                            last = (pack.offset, self.read_pack(pack));
+                        }
+                        (pack.offset, offset as usize)
+                    }
+                };
+                let value = last.1.as_ref().map(|bytes| &bytes[inside..][..summary.length as usize]);
+                let checked = value.map_or(Ok(()), |value| self.check("value", at, value, summary.checksum));
+                visit(entry, checked.as_ref().and(value));
             }
-            visit(entry, offset, !block.is_removed(number));
-            (offset, number) = (end, number + 1);
-        }
-        Ok(())
+            Ok(index.plain_block_bytes())
+        })
     }
 }
 
@@ -161,19 +200,35 @@ pub(super) fn verify_indexes(folder: &impl Disk, manifest: &Manifest) -> Result<
     Ok(())
 }
 
-/// The record of an entry in `file`, whose large value is at `offset`.
-pub(super) fn record_of(
-    file: &Arc<OpenFile>,
-    Entry { fields, key, inline, large }: Entry<'_>,
-    offset: u64,
-) -> KeyValue {
-    match large {
-        None => KeyValue::new(fields, key, inline),
-        Some(summary) => KeyValue::stored(fields, key, summary, file.place(fields.mod_revision, offset)),
-    }
+/// Appends the live records of a block in `open` to `records`. Large values stay on the disk.
+pub(super) fn load_block(
+    open: &Arc<OpenFile>,
+    stored: BlockRef,
+    records: &mut Vec<KeyValue>,
+) -> Result<Block, CheckpointError> {
+    let (mut revisions, mut all, mut live, mut numbers) = (Revisions::default(), 0, Live::default(), 0..);
+    let plain_bytes = Named(&open.name, &*open.descriptor()?).with_index(&stored, |index| {
+        let place = index.packs.placer(open.clone(), stored.offset);
+        index.for_each(|Entry { fields, key, inline, large, .. }, location| {
+            revisions.push(Revision { main: fields.mod_revision, sub: fields.sub });
+            all += weight(key.len() + large.map_or(inline.len(), |large| large.length as usize));
+            let record = match large.zip(location) {
+                _ if numbers.next().is_some_and(|number| stored.is_removed(number)) => return,
+                Some((summary, location)) => {
+                    open.note_value(fields.mod_revision);
+                    KeyValue::stored(fields, key, summary, place(location))
+                }
+                None => KeyValue::new(fields, key, inline),
+            };
+            live.add(&record);
+            records.push(record);
+        })?;
+        Ok(index.plain_block_bytes())
+    })?;
+    Ok(Block { stored, plain_bytes, revisions: Bytes::copy_from_slice(revisions.bytes()), weight: all, live })
 }
 
-/// Opens tables, and appends their live records to `records`. Large values stay on the disk.
+/// The same for whole tables, which it opens.
 pub(super) fn load_tables<R: Runtime>(
     folder: &Folder<R>,
     tables: Vec<TableRef>,
@@ -183,17 +238,7 @@ pub(super) fn load_tables<R: Runtime>(
     for TableRef { number, length, blocks: listed } in tables {
         let (claim, mut blocks) = (folder.open(Kind::Table, number, length)?, Vec::new());
         for stored in listed {
-            let (open, mut revisions, mut all, mut live) =
-                (&claim.open, Revisions::default(), 0, Live::default());
-            Named(&open.name, &*open.descriptor()?).for_each_entry(&stored, |entry, offset, is_live| {
-                let Entry { fields, key, inline, large } = entry;
-                revisions.push(Revision { main: fields.mod_revision, sub: fields.sub });
-                all += weight(key.len() + large.map_or(inline.len(), |large| large.length as usize));
-                let record = is_live.then(|| record_of(open, entry, offset));
-                records.extend(record.inspect(|record| live.add(record)));
-            })?;
-            let revisions = Bytes::copy_from_slice(revisions.bytes());
-            blocks.extend((live.records > 0).then_some(Block { stored, revisions, weight: all, live }));
+            blocks.extend(Some(load_block(&claim.open, stored, records)?).filter(|it| it.live.records > 0));
         }
         loaded.extend((!blocks.is_empty()).then_some(Table { claim, length, blocks }));
     }
@@ -274,23 +319,18 @@ pub(crate) fn read_manifest_rows<F: BlockFile>(
 }
 
 fn read_block_rows(file: Named<'_>, block: &BlockRef, visit: &mut impl FnMut(Row)) {
-    let read = file.for_each_entry(block, |entry, offset, is_live| {
-        if !is_live {
-            return;
-        }
-        visit(match file.read_value(&entry, offset) {
-            Ok(value) => {
-                Row::Record { record: KeyValue::new(entry.fields, entry.key, &value), is_valid: true }
-            }
+    let mut rows = Vec::new();
+    let read = file.for_each_value(block, |Entry { fields, key, .. }, value| {
+        let row = match value {
+            Ok(value) => Row::Record { record: KeyValue::new(fields, key, value), is_valid: true },
             Err(error) => {
-                let key =
-                    format!("key \"{}\" at revision {}", entry.key.escape_ascii(), entry.fields.mod_revision);
-                Row::Damaged(CheckpointError::corrupt(
-                    &key,
-                    CodecError::Malformed { subject: "value", reason: error.to_string() },
-                ))
+                let key = format!("key \"{}\" at revision {}", key.escape_ascii(), fields.mod_revision);
+                let error = CodecError::Malformed { subject: "value", reason: error.to_string() };
+                Row::Damaged(CheckpointError::corrupt(&key, error))
             }
-        });
+        };
+        rows.push(((fields.mod_revision, fields.sub), row));
     });
-    read.unwrap_or_else(|error| visit(Row::Damaged(error)));
+    rows.sort_by_key(|(revision, _)| *revision);
+    rows.into_iter().map(|(_, row)| row).chain(read.err().map(Row::Damaged)).for_each(visit);
 }

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::copies::any_manifest;
 use super::folder::{Claim, Folder, Kind, require_length};
-use super::reader::{Named, all_leases, open_listed, record_of};
+use super::reader::{Named, all_leases, load_block, open_listed};
 use super::{CheckpointError, DIRECTORY};
 use crate::runtime::{Disk, OpenMode, Runtime};
 use crate::state::v2;
@@ -58,12 +58,9 @@ fn read<R: Runtime>(folder: &Folder<R>) -> Result<Remains, CheckpointError> {
 }
 
 fn read_block(Claim { open, .. }: &Claim, block: &BlockRef) -> Result<Vec<KeyValue>, CheckpointError> {
-    let (mut records, file) = (Vec::new(), open.descriptor()?);
-    require_length(&open.name, &*file, block.offset + block.value_bytes + block.index_bytes)?;
-    Named(&open.name, &*file).for_each_entry(block, |entry, offset, is_live| {
-        records.extend(is_live.then(|| record_of(open, entry, offset)));
-    })?;
-    Ok(records)
+    require_length(&open.name, &*open.descriptor()?, block.offset + block.value_bytes + block.index_bytes)?;
+    let mut records = Vec::new();
+    load_block(open, block.clone(), &mut records).map(|_| records)
 }
 
 /// The content of a file of leases or of the v2 store. It is empty if the manifest lists none.

@@ -23,11 +23,11 @@ pub(super) struct Reserve {
 }
 
 impl Reserve {
-    /// Reserves the size of one table, or of all if that is less. A failure leaves the rest to the next call.
-    pub async fn fill<R: Runtime>(&mut self, folder: &Folder<R>) {
-        let ((live, garbage), table_bytes) = (folder.activity.live_and_garbage_bytes(), folder.table_bytes());
+    /// Reserves the size of the largest table. A failure leaves the rest to the next call.
+    pub async fn fill<R: Runtime>(&mut self, folder: &Folder<R>, largest_table_bytes: u64) {
+        let table_bytes = folder.table_bytes();
         let step = table_bytes.div_ceil(STEP_PART);
-        let wanted = (live + garbage).clamp(1, table_bytes).next_multiple_of(step);
+        let wanted = largest_table_bytes.clamp(1, table_bytes).next_multiple_of(step);
         if self.bytes != Some(wanted) {
             let spared = if self.spares_log { table_bytes / LOG_PART } else { 0 };
             self.set(folder, resize(&folder.disk, spared, |_| wanted).await.ok());

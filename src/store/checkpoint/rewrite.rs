@@ -1,5 +1,6 @@
-//! Copies the live records of tables to new ones: to replace a corrupt table, to return the space of removed records, and
-//! to merge small tables. Saves go on meanwhile, and the first one afterwards switches to the new tables.
+//! Copies the live records of tables to new ones: to replace a corrupt table, to return the space of removed records, to
+//! merge small tables, and to change their encoding after an upgrade or for a downgrade. Saves go on meanwhile, and the
+//! first one afterwards switches to the new tables.
 
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
@@ -9,14 +10,14 @@ use super::layout::Table;
 use super::tables::{Rewritten, Tables};
 use super::writer::{LARGE_STEP_BYTES, SMALL_STEP_BYTES, TableWriter};
 use crate::runtime::Runtime;
-use crate::types::{KeyValue, Revision};
+use crate::types::{KeyValue, Revision, Value};
 
 /// Garbage is left alone up to this part of the live bytes...
 const GARBAGE_PART: u64 = 8;
 /// ... and up to this part of a table.
 const TABLE_PART: u64 = 8;
 
-/// Which tables are worth rewriting besides corrupt ones.
+/// Which tables are worth rewriting besides corrupt ones and those with another encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Thoroughness {
     /// Those with the most garbage, while there is much, and small neighbours.
@@ -41,10 +42,19 @@ impl<R: Runtime> Rewrite<R> {
         &self.sources
     }
 
-    /// Appends a record with the bytes `large` for its large value. Blocks.
-    pub fn push(&mut self, record: &KeyValue, large: &[u8]) -> Result<(), CheckpointError> {
+    /// Appends a record with its value. Blocks.
+    pub fn push(&mut self, record: &KeyValue, value: Value<'_>) -> Result<(), CheckpointError> {
+        self.writer_for(record).push(record, value)
+    }
+
+    /// The same with bytes that only have the length of its value.
+    pub fn push_corrupt(&mut self, record: &KeyValue, value: &[u8]) -> Result<(), CheckpointError> {
+        self.writer_for(record).push_corrupt(record, value)
+    }
+
+    fn writer_for(&mut self, record: &KeyValue) -> &mut TableWriter<R> {
         assert!(self.revisions.contains(&record.revision()), "a rewrite takes the records of its sources");
-        self.writer.push(record, large)
+        &mut self.writer
     }
 
     /// Makes the new tables durable. Blocks.
@@ -99,6 +109,7 @@ impl<R: Runtime> Tables<R> {
             writer: TableWriter::new(
                 self.folder.clone(),
                 None,
+                self.encoding?,
                 if is_urgent { LARGE_STEP_BYTES } else { SMALL_STEP_BYTES },
             ),
         };
@@ -113,8 +124,9 @@ impl<R: Runtime> Tables<R> {
     fn choose(&self, thoroughness: Thoroughness, skipped: &[u64]) -> Option<Range<usize>> {
         let tables =
             || self.layout.tables.iter().enumerate().filter(|(_, table)| !skipped.contains(&table.number()));
-        let (table_bytes, (live, garbage)) =
-            (self.folder.table_bytes(), self.folder.activity.live_and_garbage_bytes());
+        let table_bytes = self.folder.table_bytes();
+        let [live, garbage] =
+            [Table::live_bytes, Table::garbage_bytes].map(|it| self.layout.uncompressed(it));
         let has_much = garbage > (live / GARBAGE_PART).max(table_bytes / TABLE_PART);
         let is_wasteful = |table: &Table| match thoroughness {
             Thoroughness::AllBelow(number) => table.number() < number && table.garbage_bytes() > 0,
@@ -123,13 +135,19 @@ impl<R: Runtime> Tables<R> {
         };
         let damaged = tables().find(|(_, table)| table.claim.open.is_damaged());
         let wasteful = tables().filter(|(_, table)| is_wasteful(table));
-        let one = damaged.or_else(|| {
+        let emptiest = || {
             wasteful.min_by_key(|(_, table)| u128::from(table.live_bytes()) * 1024 / u128::from(table.length))
-        });
+        };
+        let unconverted = || {
+            let found = tables().find(|(_, table)| self.encoding.is_some_and(|it| !table.has_only(it)));
+            sometimes!("a table is converted to another encoding", found.is_some());
+            found
+        };
+        let one = damaged.or_else(emptiest).or_else(unconverted);
         one.map(|(at, _)| at..at + 1).or_else(|| self.small_neighbours(skipped, table_bytes / 2))
     }
 
-    /// Two or more tables in a row with at most `max_bytes` together.
+    /// Two or more tables in a row with at most `max_bytes` together, without compression.
     fn small_neighbours(&self, skipped: &[u64], max_bytes: u64) -> Option<Range<usize>> {
         let is_closed =
             |table: &Table| Some(table.number()) != self.appendable && !skipped.contains(&table.number());
@@ -137,7 +155,7 @@ impl<R: Runtime> Tables<R> {
             .layout
             .tables
             .iter()
-            .map(|it| if is_closed(it) { it.live_bytes() } else { u64::MAX })
+            .map(|it| if is_closed(it) { it.uncompressed(it.live_bytes()) } else { u64::MAX })
             .collect();
         let run = |start: usize| {
             let sums = sizes[start..].iter().scan(0_u64, |sum, size| {

@@ -24,6 +24,7 @@ pub(crate) struct TableScrub<R: Runtime> {
 /// What a step has found.
 #[derive(Default)]
 pub(crate) struct Findings {
+    /// Without compression.
     pub bytes: u64,
     /// The records whose values are corrupt on the disk.
     pub corrupt: Vec<Revision>,
@@ -31,7 +32,10 @@ pub(crate) struct Findings {
 
 /// Whether a file must be written anew. Other errors may pass, and are only logged.
 fn is_corrupt<T>(read: &Result<T, CheckpointError>) -> bool {
-    let Err(error) = read else { return false };
+    read.as_ref().is_err_and(is_corruption)
+}
+
+fn is_corruption(error: &CheckpointError) -> bool {
     tracing::warn!(%error, "a file of the checkpoint cannot be verified");
     error.is_damage() || error.is_unreadable()
 }
@@ -50,16 +54,14 @@ impl<R: Runtime> TableScrub<R> {
     /// Verifies the next block; `None` after the last. Marks the table for a rewrite if an index is corrupt. Blocks.
     pub fn step(&mut self) -> Option<Findings> {
         let (block, open) = (self.blocks.next()?, &self.claim.open);
-        let mut findings = Findings { bytes: block.value_bytes + block.index_bytes, corrupt: Vec::new() };
+        let (stored_bytes, mut corrupt) = (block.value_bytes + block.index_bytes, Vec::new());
         let file =
             self.file.take().map_or_else(|| open_afresh(&self.folder.disk, &open.name, self.length), Ok);
         let verified = file.and_then(|file| {
             let file = Named(&open.name, self.file.insert(file));
-            file.for_each_entry(&block, |entry, offset, is_live| {
-                if is_live && entry.large.is_some() && is_corrupt(&file.read_value(&entry, offset)) {
-                    findings
-                        .corrupt
-                        .push(Revision { main: entry.fields.mod_revision, sub: entry.fields.sub });
+            file.for_each_value(&block, |entry, value| {
+                if value.is_err_and(is_corruption) {
+                    corrupt.push(Revision { main: entry.fields.mod_revision, sub: entry.fields.sub });
                 }
             })
         });
@@ -69,8 +71,8 @@ impl<R: Runtime> TableScrub<R> {
             // The rewrite reads all values anyway.
             self.blocks = Vec::new().into_iter();
         }
-        self.folder.activity.scrubbed_bytes.add(findings.bytes);
-        Some(findings)
+        self.folder.activity.scrubbed_bytes.add(stored_bytes);
+        Some(Findings { bytes: verified.unwrap_or(stored_bytes), corrupt })
     }
 }
 

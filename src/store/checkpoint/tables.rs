@@ -21,6 +21,7 @@ use super::writer::{LARGE_STEP_BYTES, SMALL_STEP_BYTES, TableWriter};
 use super::{Changes, DIRECTORY, MANIFEST};
 use crate::runtime::{BlockFile, Departure, Disk, Observation, OpenMode, Runtime, is_unopened};
 use crate::state::View;
+use crate::store::codec::Encoding;
 use crate::store::codec::manifest::{self, Manifest};
 use crate::store::codec::meta::Meta;
 use crate::store::placeholders::Placeholders;
@@ -45,7 +46,9 @@ pub(crate) struct Tables<R: Runtime> {
     pub(super) appendable: Option<u64>,
     /// Takes effect with the next save.
     pub(super) rewritten: Option<Rewritten>,
-    /// Counts the times that the whole state was replaced.
+    /// What the last state asks for. Rewrites convert the tables that differ. `None` before the first state.
+    pub(super) encoding: Option<Encoding>,
+    /// Counts the times that the whole state was replaced, or its encoding.
     pub(super) generation: u64,
     copies: Copies,
     reserve: Reserve,
@@ -107,6 +110,7 @@ impl<R: Runtime> Tables<R> {
             manifest_checksum,
             appendable: None,
             rewritten: None,
+            encoding: None,
             generation: 0,
             copies: Copies::default(),
             reserve: Reserve::default(),
@@ -143,6 +147,10 @@ impl<R: Runtime> Tables<R> {
     ) -> Result<(), CheckpointError> {
         let is_forward = view.revision() >= self.layout.revision;
         assert!(is_forward, "a save does not go back in time");
+        // After a downgrade, no rewrite that is under way may bring compressed tables back.
+        if self.encoding != Some(Encoding::of(view)) {
+            self.forget_state();
+        }
         mutant!(AppliedIndexApart => self.save_applied_first(applied).await?);
         let (mut layout, leases, rewritten) =
             (self.layout.clone(), self.leases.clone(), self.rewritten.clone());
@@ -291,7 +299,8 @@ impl<R: Runtime> Tables<R> {
         if is_log_full {
             self.reserve.lend_to_log(&self.folder).await
         } else {
-            self.reserve.fill(&self.folder).await
+            let largest = self.layout.tables.iter().map(|table| table.length).max();
+            self.reserve.fill(&self.folder, largest.unwrap_or(0)).await
         }
     }
 
@@ -337,6 +346,7 @@ impl<R: Runtime> Tables<R> {
         if std::mem::replace(&mut self.is_failed, true) {
             return Err(CheckpointError::Stopped);
         }
+        self.encoding = Some(Encoding::of(&target.view));
         let (folder, v2, began) = (self.folder.clone(), self.v2.clone(), R::now());
         let written = R::spawn_blocking("checkpoint", move || {
             let mut prepared = prepare(&folder, &target.view)?;
@@ -428,6 +438,9 @@ impl<R: Runtime> Tables<R> {
         activity.tables.store(tables.len() as u64, Ordering::Relaxed);
         activity.live_bytes.store(tables.iter().map(Table::live_bytes).sum(), Ordering::Relaxed);
         activity.garbage_bytes.store(tables.iter().map(Table::garbage_bytes).sum(), Ordering::Relaxed);
+        activity.plain_bytes.store(self.layout.uncompressed(Table::live_bytes), Ordering::Relaxed);
+        let is_plain = tables.iter().all(|table| table.has_only(Encoding::Plain));
+        activity.is_compressed.store(!is_plain, Ordering::Release);
         activity.garbage.note_size(tables.iter().map(|table| table.length).sum());
         activity.rewrite_due.notify_one();
     }
@@ -453,11 +466,12 @@ fn append<R: Runtime>(
 ) -> Result<Prepared, CheckpointError> {
     let continues = |table: &mut Table| {
         Some(table.number()) == appendable
-            && table.length < folder.table_bytes()
+            && table.uncompressed(table.length) < folder.table_bytes()
             && table.blocks.len() < knob!(MAX_APPENDED_BLOCKS, 3)
             && !table.claim.open.is_damaged()
     };
-    let mut writer = TableWriter::new(folder.clone(), layout.tables.pop_if(continues), step_bytes).for_save();
+    let current = layout.tables.pop_if(continues);
+    let mut writer = TableWriter::new(folder.clone(), current, Encoding::of(view), step_bytes).for_save();
     let from = Revision { main: layout.revision + 1, sub: 0 };
     for record in view.physical_records_from(from) {
         mutant!(LargeTxnSavedInPart if record.revision().main == from.main && record.revision().sub > 0 => continue);

@@ -13,12 +13,16 @@ use super::file::Descriptor;
 use super::folder::{Folder, Kind};
 use super::layout::{Block, Live, Table, weight};
 use crate::runtime::Runtime;
+use crate::store::codec::Encoding;
+use crate::store::codec::block::{BlockBuilder, MAX_PACKED_BYTES, WholePacks};
 use crate::store::codec::manifest::BlockRef;
-use crate::store::codec::table::{Revisions, encode_entry};
-use crate::types::{KeyValue, Place, Reads, Revision};
+use crate::store::codec::table::Revisions;
+use crate::types::{KeyValue, Place, Reads, Revision, Value};
 
-/// The parts of a table at which the values and the index of a block are full. A start reads each index by itself.
-const VALUES_PART: u64 = 16;
+/// The parts of a table at which a block is full of raw values, of packed records, or of other entries. A start reads each
+/// index by itself.
+const RAW_PART: u64 = 16;
+const PACKED_PART: u64 = 8;
 const INDEX_PART: u64 = 256;
 const MIN_BLOCK_BYTES: u64 = 256;
 /// Bytes that are collected for one write.
@@ -30,20 +34,33 @@ pub(super) const SMALL_STEP_BYTES: u64 = 1 << 20;
 pub(super) const LARGE_STEP_BYTES: u64 = 8 << 20;
 
 /// The block that is being filled.
-#[derive(Default)]
 struct OpenBlock {
-    value_bytes: u64,
-    index: Vec<u8>,
+    builder: BlockBuilder,
     revisions: Revisions,
     weight: u64,
     live: Live,
-    placed: Vec<(KeyValue, Place)>,
+}
+
+impl OpenBlock {
+    fn new(encoding: Encoding) -> Self {
+        let (revisions, weight, live) = Default::default();
+        OpenBlock { builder: BlockBuilder::new(encoding), revisions, weight, live }
+    }
+
+    fn is_full(&self, table_bytes: u64) -> bool {
+        let fills = |bytes: u64, part: u64| bytes >= (table_bytes / part).max(MIN_BLOCK_BYTES);
+        fills(self.builder.raw_bytes(), RAW_PART)
+            || fills(self.builder.unpacked_entry_bytes(), INDEX_PART)
+            || fills(self.builder.packed_bytes(), PACKED_PART)
+            || self.builder.packed_bytes() >= MAX_PACKED_BYTES
+    }
 }
 
 pub(super) struct TableWriter<R: Runtime> {
     folder: Arc<Folder<R>>,
     /// Full and synced.
     full: Vec<Table>,
+    /// Their size without compression.
     full_bytes: u64,
     current: Option<Table>,
     /// Of `current`, once something is written.
@@ -64,8 +81,8 @@ pub(super) struct TableWriter<R: Runtime> {
 
 impl<R: Runtime> TableWriter<R> {
     /// A writer that begins with `current` if there is one, which must have been created by this process.
-    pub fn new(folder: Arc<Folder<R>>, current: Option<Table>, step_bytes: u64) -> Self {
-        let (full, full_bytes, block, buffer, unsynced_bytes, placed) = Default::default();
+    pub fn new(folder: Arc<Folder<R>>, current: Option<Table>, encoding: Encoding, step_bytes: u64) -> Self {
+        let (full, full_bytes, buffer, unsynced_bytes, placed) = Default::default();
         let last = current.as_ref().map(|table| *table.revisions().end());
         TableWriter {
             folder,
@@ -73,7 +90,7 @@ impl<R: Runtime> TableWriter<R> {
             full_bytes,
             current,
             descriptor: None,
-            block,
+            block: OpenBlock::new(encoding),
             buffer,
             unsynced_bytes,
             step_bytes,
@@ -84,9 +101,12 @@ impl<R: Runtime> TableWriter<R> {
         }
     }
 
-    /// A writer for a whole store. It reuses a few pages of the page cache instead of displacing all others.
+    /// A writer for a whole store, which begins with plain blocks. It reuses a few pages of the page cache instead of displacing all others.
     pub fn for_bulk(folder: Arc<Folder<R>>) -> Self {
-        TableWriter { bypasses_page_cache: true, ..TableWriter::new(folder, None, LARGE_STEP_BYTES) }
+        TableWriter {
+            bypasses_page_cache: true,
+            ..TableWriter::new(folder, None, Encoding::Plain, LARGE_STEP_BYTES)
+        }
     }
 
     /// The writer for a save.
@@ -101,52 +121,73 @@ impl<R: Runtime> TableWriter<R> {
 
     /// Appends a record, whose value it reads if necessary.
     pub fn add(&mut self, record: &KeyValue) -> Result<(), CheckpointError> {
-        if record.summary().is_none() {
-            return self.push(record, &[]);
-        }
-        self.push(record, &record.fetch(Reads::Blocking).map_err(CheckpointError::unread)?)
+        self.push(record, value_of(record)?)
     }
 
-    /// Appends a record with the bytes `large` for its large value.
-    pub fn push(&mut self, record: &KeyValue, large: &[u8]) -> Result<(), CheckpointError> {
+    /// The same for several records, in blocks with this `encoding`. It copies the packs that have only their values.
+    pub fn add_all(&mut self, records: &[KeyValue], encoding: Encoding) -> Result<(), CheckpointError> {
+        if encoding != self.block.builder.encoding() {
+            self.end_block()?;
+            self.block = OpenBlock::new(encoding);
+        }
+        if encoding == Encoding::Plain || !WholePacks::may_exist(records) {
+            return records.iter().try_for_each(|record| self.add(record));
+        }
+        let whole = WholePacks::read(records);
+        // Two blocks of the sender would otherwise become one of twice the size.
+        if self.block.builder.packed_bytes() >= MAX_PACKED_BYTES / 4 {
+            self.end_block()?;
+        }
+        let first = self.block.builder.adopt(&whole);
+        for (at, record) in records.iter().enumerate() {
+            self.begin(record)?;
+            match whole.place_of(at) {
+                Some((pack, offset)) => self.block.builder.push_packed(record, first + pack, offset),
+                None => self.block.builder.push(record, value_of(record)?, &mut self.buffer),
+            }
+        }
+        self.write_if_full()
+    }
+
+    /// Appends a record, whose `value` is only used if it is large.
+    pub fn push(&mut self, record: &KeyValue, value: Value<'_>) -> Result<(), CheckpointError> {
+        self.begin(record)?;
+        self.block.builder.push(record, value, &mut self.buffer);
+        self.write_if_full()
+    }
+
+    /// The same for a value that is corrupt. A pack would give it a valid checksum, with which it would be copied.
+    pub fn push_corrupt(&mut self, record: &KeyValue, value: &[u8]) -> Result<(), CheckpointError> {
+        self.begin(record)?;
+        self.block.builder.push_raw(record, value, &mut self.buffer);
+        self.write_if_full()
+    }
+
+    /// Counts a record that is about to enter the block.
+    fn begin(&mut self, record: &KeyValue) -> Result<(), CheckpointError> {
         assert!(
             self.last.replace(record.revision()) < Some(record.revision()),
             "tables are in revision order"
         );
-        assert_eq!(
-            large.len(),
-            record.summary().map_or(0, |it| it.length as usize),
-            "a value has its length"
-        );
-        let table = match &mut self.current {
-            Some(table) => table,
-            none => {
-                none.insert(Table { claim: self.folder.create(Kind::Table)?, length: 0, blocks: Vec::new() })
-            }
-        };
-        let block = &mut self.block;
-        if record.summary().is_some() {
-            let place = table.claim.open.place(record.revision().main, table.length + block.value_bytes);
-            block.placed.push((record.clone(), place));
-            block.value_bytes += large.len() as u64;
-            self.buffer.extend_from_slice(large);
+        if self.current.is_none() {
+            self.current =
+                Some(Table { claim: self.folder.create(Kind::Table)?, length: 0, blocks: Vec::new() });
         }
-        encode_entry(record, &mut block.index);
-        block.revisions.push(record.revision());
-        block.weight += weight(record.data_bytes());
-        block.live.add(record);
-        let (table_bytes, value_bytes) = (self.folder.table_bytes_after(self.full_bytes), block.value_bytes);
-        let is_full = |bytes: u64, part: u64| bytes >= (table_bytes / part).max(MIN_BLOCK_BYTES);
-        if is_full(value_bytes, VALUES_PART)
-            || is_full(block.index.len() as u64, INDEX_PART)
-            || buggify!("short block of a table")
-        {
+        self.block.revisions.push(record.revision());
+        self.block.weight += weight(record.data_bytes());
+        self.block.live.add(record);
+        Ok(())
+    }
+
+    fn write_if_full(&mut self) -> Result<(), CheckpointError> {
+        let table_bytes = self.folder.table_bytes_after(self.full_bytes);
+        if self.block.is_full(table_bytes) || buggify!("short block of a table") {
             self.end_block()?;
-            if self.current.as_ref().is_some_and(|table| table.length >= table_bytes) {
+            if self.current.as_ref().is_some_and(|table| table.uncompressed(table.length) >= table_bytes) {
                 self.end_table()?;
             }
         } else if self.buffer.len() >= knob!(BUFFER_BYTES, 300) {
-            self.write_buffer(value_bytes)?;
+            self.write_buffer(self.block.builder.raw_bytes())?;
         }
         Ok(())
     }
@@ -154,7 +195,7 @@ impl<R: Runtime> TableWriter<R> {
     /// Writes the buffer, which ends `block_bytes` after the start of the open block.
     fn write_buffer(&mut self, block_bytes: u64) -> Result<(), CheckpointError> {
         let table = self.current.as_ref().expect("a block has a table");
-        let (open, bytes) = (&table.claim.open, self.buffer.len() as u64);
+        let (open, mut end) = (&table.claim.open, table.length + block_bytes - self.buffer.len() as u64);
         let file = match &mut self.descriptor {
             Some(file) => file,
             none => none.insert(open.descriptor()?),
@@ -162,46 +203,52 @@ impl<R: Runtime> TableWriter<R> {
         if self.is_save && self.folder.activity.is_save_urgent.load(Ordering::Relaxed) {
             self.step_bytes = self.step_bytes.max(LARGE_STEP_BYTES);
         }
-        if self.unsynced_bytes >= self.step_bytes {
-            open.sync(file)?;
-            self.unsynced_bytes = 0;
-            if self.bypasses_page_cache {
-                file.drop_cache();
+        for part in self.buffer.chunks(SMALL_STEP_BYTES as usize) {
+            if self.unsynced_bytes >= self.step_bytes {
+                open.sync(file)?;
+                self.unsynced_bytes = 0;
+                if self.bypasses_page_cache {
+                    file.drop_cache();
+                }
             }
+            let start = end;
+            end += part.len() as u64;
+            open.length.store(end, Ordering::Relaxed);
+            file.write_all_at(start, part).map_err(|error| open.failed(error))?;
+            // The disk then works while the next records are encoded. Whole steps, so that no page is written twice.
+            let [from, to] = [start, end].map(|offset| offset - offset % SMALL_STEP_BYTES);
+            if from < to && self.step_bytes > SMALL_STEP_BYTES {
+                file.start_writeback(from, to - from);
+            }
+            self.unsynced_bytes += part.len() as u64;
         }
-        let end = table.length + block_bytes;
-        open.length.store(end, Ordering::Relaxed);
-        file.write_all_at(end - bytes, &self.buffer).map_err(|error| open.failed(error))?;
-        // The disk then works while the next records are encoded. Whole steps, so that no page is written twice.
-        let [from, to] = [end - bytes, end].map(|offset| offset - offset % SMALL_STEP_BYTES);
-        if from < to && self.step_bytes > SMALL_STEP_BYTES {
-            file.start_writeback(from, to - from);
-        }
-        self.unsynced_bytes += bytes;
         self.buffer.clear();
         Ok(())
     }
 
     fn end_block(&mut self) -> Result<(), CheckpointError> {
-        let OpenBlock { value_bytes, index, revisions, weight, live, placed } =
-            std::mem::take(&mut self.block);
+        let encoding = self.block.builder.encoding();
+        let OpenBlock { builder, revisions, weight, live } =
+            std::mem::replace(&mut self.block, OpenBlock::new(encoding));
         if live.records == 0 {
             return Ok(());
         }
-        let (index_bytes, checksum) = (index.len() as u64, crc32c::crc32c(&index));
-        self.buffer.extend_from_slice(&index);
+        let built = builder.finish(&mut self.buffer);
+        let (value_bytes, index_bytes, checksum) = (built.value_bytes, built.index_bytes, built.checksum);
         self.write_buffer(value_bytes + index_bytes)?;
         let table = self.current.as_mut().expect("a block has a table");
-        let stored =
-            BlockRef { offset: table.length, value_bytes, index_bytes, checksum, removed: Bytes::new() };
+        let (open, offset) = (&table.claim.open, table.length);
+        let place = built.packs.placer(open.clone(), offset);
+        built.large.first().inspect(|(record, _)| open.note_value(record.revision().main));
+        self.placed.extend(built.large.into_iter().map(|(record, location)| (record, place(location))));
         table.blocks.push(Block {
-            stored,
+            stored: BlockRef { offset, value_bytes, index_bytes, checksum, removed: Bytes::new(), encoding },
+            plain_bytes: built.plain_bytes,
             revisions: Bytes::copy_from_slice(revisions.bytes()),
             weight,
             live,
         });
         table.length += value_bytes + index_bytes;
-        self.placed.extend(placed);
         Ok(())
     }
 
@@ -211,7 +258,7 @@ impl<R: Runtime> TableWriter<R> {
             table.claim.open.sync(&file)?;
             self.unsynced_bytes = 0;
         }
-        self.full_bytes += table.length;
+        self.full_bytes += table.uncompressed(table.length);
         self.full.push(table);
         Ok(())
     }
@@ -221,5 +268,13 @@ impl<R: Runtime> TableWriter<R> {
         self.end_block()?;
         self.end_table()?;
         Ok(std::mem::take(&mut self.full))
+    }
+}
+
+/// The value of `record` if it is large. Blocks.
+fn value_of(record: &KeyValue) -> Result<Value<'_>, CheckpointError> {
+    match record.summary() {
+        None => Ok(Value::Borrowed(&[])),
+        Some(_) => record.fetch(Reads::Blocking).map_err(CheckpointError::unread),
     }
 }

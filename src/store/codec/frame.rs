@@ -67,6 +67,12 @@ pub enum Kind {
     CheckpointMetaLevel5 = 22,
     /// Leading bytes of the payload of a meta, whose own frame follows with the rest.
     MetaPart = 23,
+    /// Records of a compressed snapshot stream.
+    SnapshotBlock = 24,
+    /// A part of such records.
+    SnapshotBlockPart = 25,
+    /// Compressed entries of the log in a continuous backup.
+    CompressedLog = 26,
 }
 
 impl Kind {
@@ -95,6 +101,9 @@ impl Kind {
             21 => Kind::SnapshotMetaLevel5,
             22 => Kind::CheckpointMetaLevel5,
             23 => Kind::MetaPart,
+            24 => Kind::SnapshotBlock,
+            25 => Kind::SnapshotBlockPart,
+            26 => Kind::CompressedLog,
             found => return Err(CodecError::Kind { subject: SUBJECT, found, version }),
         })
     }

@@ -17,12 +17,13 @@ use super::blob::Blob;
 use super::lease::LeaseV1;
 use super::meta::{self, Meta};
 use super::mirror::Mirror;
-use super::{CodecError, checked, decode_exact, decode_unlimited, encode_checked, encoded};
+use super::{CodecError, Encoding, checked, decode_exact, decode_unlimited, encode_checked, encoded};
 use crate::types::{LeaseId, LeaseRecord};
 
 const SUBJECT: &str = "manifest";
-/// The only optional section.
+/// The optional sections. The second lists the encoding of each block, if any is compressed, and makes it format 4.
 const V2: &str = "v2";
+const COMPRESSED: &str = "compressed";
 const MAGIC: [u8; 4] = *b"Etc3";
 
 /// A block of a [table](super::table).
@@ -36,6 +37,7 @@ pub(crate) struct BlockRef {
     pub checksum: u32,
     /// A bit for each entry that is no part of the checkpoint any more, lowest first. Missing bits are 0.
     pub removed: Bytes,
+    pub encoding: Encoding,
 }
 
 impl BlockRef {
@@ -85,17 +87,18 @@ pub(crate) fn encode(manifest: &Manifest) -> Vec<u8> {
         ("leases", encoded(&leases)),
     ];
     sections.extend(manifest.v2_file.map(|file| (V2, encoded(&file))));
+    sections.extend(encode_encodings(&manifest.tables));
     seal(&sections)
 }
 
 pub(crate) fn decode(bytes: &[u8]) -> Result<Manifest, CodecError> {
-    let [meta, tables, leases, v2] = unseal(bytes, ["meta", "tables", "leases", V2])?;
+    let [meta, tables, leases, v2, compressed] = unseal(bytes, ["meta", "tables", "leases", V2, COMPRESSED])?;
     let v2_file = (!v2.is_empty()).then(|| decode_exact(SUBJECT, v2)).transpose()?;
     let (lease_file, changed): LeasesV1 = decode_exact(SUBJECT, leases)?;
     let changed_leases = changed.into_iter().map(|(id, lease)| (id, lease.restore())).collect();
     Ok(Manifest {
         meta: meta::decode(meta)?,
-        tables: decode_tables(tables)?,
+        tables: decode_tables(tables, compressed)?,
         lease_file,
         changed_leases,
         v2_file,
@@ -104,12 +107,14 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Manifest, CodecError> {
 
 /// The list of the tables of an unfinished snapshot, which continue the checkpoint's records up to main revision `base`.
 pub(crate) fn encode_incoming(base: i64, tables: &[TableRef]) -> Vec<u8> {
-    seal(&[("base", encoded(&base)), ("tables", encode_tables(tables))])
+    let mut sections = vec![("base", encoded(&base)), ("tables", encode_tables(tables))];
+    sections.extend(encode_encodings(tables));
+    seal(&sections)
 }
 
 pub(crate) fn decode_incoming(bytes: &[u8]) -> Result<(i64, Vec<TableRef>), CodecError> {
-    let [base, tables] = unseal(bytes, ["base", "tables"])?;
-    Ok((decode_exact(SUBJECT, base)?, decode_tables(tables)?))
+    let [base, tables, compressed] = unseal(bytes, ["base", "tables", COMPRESSED])?;
+    Ok((decode_exact(SUBJECT, base)?, decode_tables(tables, compressed)?))
 }
 
 pub(crate) fn encode_leases(leases: impl Iterator<Item = LeaseRecord>) -> Vec<u8> {
@@ -133,8 +138,15 @@ fn encode_tables(tables: &[TableRef]) -> Vec<u8> {
     encoded(&mirror.collect::<Vec<TableV1<'_>>>())
 }
 
+fn encode_encodings(tables: &[TableRef]) -> Option<(&'static str, Vec<u8>)> {
+    let blocks = tables.iter().flat_map(|table| &table.blocks);
+    let compressed: Vec<u8> = blocks.map(|block| u8::from(block.encoding == Encoding::Compressed)).collect();
+    compressed.contains(&1).then_some((COMPRESSED, compressed))
+}
+
 /// Errors: also blocks that overlap or lie outside their table.
-fn decode_tables(bytes: &[u8]) -> Result<Vec<TableRef>, CodecError> {
+fn decode_tables(bytes: &[u8], compressed: &[u8]) -> Result<Vec<TableRef>, CodecError> {
+    let mut compressed = compressed.iter();
     let table = |(number, length, blocks): TableV1<'_>| {
         let mut end = 0;
         let blocks = blocks.into_iter().map(|(offset, value_bytes, index_bytes, checksum, removed)| {
@@ -149,6 +161,7 @@ fn decode_tables(bytes: &[u8]) -> Result<Vec<TableRef>, CodecError> {
                 index_bytes,
                 checksum,
                 removed: Bytes::copy_from_slice(removed.0),
+                encoding: if compressed.next() == Some(&1) { Encoding::Compressed } else { Encoding::Plain },
             })
         });
         Ok(TableRef { number, length, blocks: blocks.collect::<Result<_, _>>()? })
@@ -186,7 +199,7 @@ fn unseal<'a, const N: usize>(bytes: &'a [u8], names: [&str; N]) -> Result<[&'a 
         let unknown = CodecError::Kind { subject: "section of the manifest", found: at as u16, version: 3 };
         contents[names.iter().position(|known| *known == name).ok_or(unknown)?] = Some(content.0);
     }
-    match (0..N).find(|at| contents[*at].is_none() && names[*at] != V2) {
+    match (0..N).find(|at| contents[*at].is_none() && ![V2, COMPRESSED].contains(&names[*at])) {
         Some(missing) => Err(malformed(format!("it has no section {:?}", names[missing]))),
         None => Ok(contents.map(Option::unwrap_or_default)),
     }
@@ -198,8 +211,14 @@ mod tests {
     use crate::state::State;
 
     fn sample() -> Manifest {
-        let block =
-            BlockRef { offset: 5, value_bytes: 600, index_bytes: 40, checksum: 7, removed: vec![2].into() };
+        let block = BlockRef {
+            offset: 5,
+            value_bytes: 600,
+            index_bytes: 40,
+            checksum: 7,
+            removed: vec![2].into(),
+            encoding: Encoding::Plain,
+        };
         let lease = LeaseRecord { id: 4, ttl: 60, deadline: Some(9) };
         Manifest {
             meta: Meta {
@@ -230,6 +249,19 @@ mod tests {
             bad[bit / 8] ^= 1 << (bit % 8);
             assert!(decode(&bad).is_err_and(|error| !error.is_newer_format()), "bit {bit}");
         }
+    }
+
+    #[test]
+    fn only_a_compressed_block_shuts_earlier_releases_out() {
+        let mut manifest = sample();
+        let is_format_3 = |it: &Manifest| unseal(&encode(it), ["meta", "tables", "leases", V2]).is_ok();
+        assert!(is_format_3(&manifest));
+        let table = TableRef { number: 4, ..manifest.tables[0].clone() };
+        manifest.tables.push(table);
+        manifest.tables[1].blocks[0].encoding = Encoding::Compressed;
+        assert!(!is_format_3(&manifest));
+        assert_eq!(decode_incoming(&encode_incoming(7, &manifest.tables)), Ok((7, manifest.tables.clone())));
+        assert_eq!(decode(&encode(&manifest)), Ok(manifest));
     }
 
     #[test]

@@ -7,7 +7,10 @@
 
 pub(crate) mod auth;
 pub(crate) mod blob;
+pub(crate) mod block;
+pub mod block_chunk;
 mod command;
+mod compressed;
 pub mod contacts;
 mod error;
 pub(crate) mod format_1;
@@ -42,6 +45,7 @@ pub(crate) mod wire_types;
 
 pub use command::envelope;
 pub(crate) use command::{outcome, read};
+pub use compressed::Encoding;
 pub use error::CodecError;
 
 use bytes::Bytes;

@@ -1,20 +1,21 @@
 //! The snapshot stream: chunks of the meta, of leases, of the v2 store and of rows, and an end chunk. Each
 //! chunk is a frame.
 //!
-//! In a chunk of rows, each row follows its length (four bytes, little-endian). The end chunk has the number
-//! of rows and the digest of the state.
+//! In a chunk of rows, each row follows its length (four bytes, little-endian). A compressed snapshot has
+//! [blocks](super::block_chunk) instead. The end chunk has the number of rows and the digest of the state.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::block_chunk::{self, MAX_RECORD_BYTES, Packing};
 use super::frame::{self, Kind};
 use super::lease::LeaseV1;
 use super::meta::{self, Meta, MetaKinds, PART_BYTES, Parts};
 use super::mirror::Mirror;
-use super::{CodecError, decode_exact, row, v2};
+use super::{CodecError, Encoding, decode_exact, row, v2};
 use crate::state::View;
 use crate::types::limits::SAFEGUARDS_LEVEL;
-use crate::types::{Digest, KeyValue, LeaseRecord, LogPosition};
+use crate::types::{Digest, KeyValue, LeaseRecord, LogPosition, Revision};
 
 const SUBJECT: &str = "snapshot stream";
 const META_KINDS: MetaKinds =
@@ -96,6 +97,29 @@ pub(crate) fn next_batch(records: &mut impl Iterator<Item = KeyValue>) -> Vec<Ke
     batch
 }
 
+/// Takes the records for the next chunks of a snapshot with this `encoding`.
+pub(crate) fn next_run(records: &mut impl Iterator<Item = KeyValue>, encoding: Encoding) -> Vec<KeyValue> {
+    /// Values that no table has yet count less, because they compress better in a longer run.
+    const UNSAVED_PART: usize = 8;
+    if encoding == Encoding::Plain {
+        return next_batch(records);
+    }
+    let full_bytes = if buggify!("short block of a snapshot") { 256 } else { CHUNK_BYTES };
+    let (mut run, mut bytes, mut counted, mut block_end) = (Vec::new(), 0, 0, Revision::default());
+    for record in records {
+        bytes += ROW_BYTES + record.data_bytes();
+        counted += ROW_BYTES + record.data_bytes() / if record.is_resident() { UNSAVED_PART } else { 1 };
+        // Packs can only be copied if the run reaches the end of their block.
+        block_end = block_end.max(record.pack_id().map_or(block_end, |pack| pack.block_end));
+        let is_full = counted >= full_bytes && record.revision() >= block_end || bytes >= MAX_RECORD_BYTES;
+        run.push(record);
+        if is_full {
+            break;
+        }
+    }
+    run
+}
+
 pub(crate) fn end_chunk(rows: u64, digest: Digest) -> Bytes {
     Bytes::from(frame::of(Kind::SnapshotEnd, &EndV1 { rows, digest }))
 }
@@ -113,29 +137,51 @@ pub(crate) fn rows_chunk(records: &[KeyValue]) -> Bytes {
     Bytes::from(frame::finish(buffer))
 }
 
-/// The records in some whole chunks.
+/// The records in some whole chunks, of which no more are decoded than a plain object of a backup can have.
 pub(crate) fn rows_in(mut chunks: &[u8]) -> Result<Vec<KeyValue>, CodecError> {
-    let mut records = Vec::new();
-    while !chunks.is_empty() {
+    let (mut records, mut parts, mut bytes) = (Vec::new(), block_chunk::Parts::default(), 0);
+    while !chunks.is_empty() && bytes < frame::MAX_PAYLOAD_BYTES {
         let (kind, payload, rest) = frame::decode(chunks)?;
-        if kind == Kind::SnapshotRows {
-            records.extend(rows(payload)?);
-        }
+        let new = records_in(kind, payload, &mut parts, Packing::Unpack)?;
+        bytes += new.iter().map(|record| ROW_BYTES + record.data_bytes()).sum::<usize>();
+        records.extend(new);
         chunks = rest;
     }
     Ok(records)
 }
 
-/// Whether [`decode_rows`] applies to `chunk`, whose checksum this does not verify.
-pub(crate) fn has_rows(chunk: &[u8]) -> bool {
-    frame::head(chunk).is_ok_and(|head| head.kind == Kind::SnapshotRows)
+/// The records that a chunk has or completes.
+fn records_in(
+    kind: Kind,
+    payload: &[u8],
+    parts: &mut block_chunk::Parts,
+    packing: Packing,
+) -> Result<Vec<KeyValue>, CodecError> {
+    match kind {
+        Kind::SnapshotRows => rows(payload),
+        Kind::SnapshotBlock => block_chunk::decode(payload, packing),
+        Kind::SnapshotBlockPart => {
+            parts.add(payload)?.map_or(Ok(Vec::new()), |whole| block_chunk::decode(&whole, packing))
+        }
+        _ => Ok(Vec::new()),
+    }
 }
 
-/// The records in a chunk of rows, which needs no other chunk. They must then go to [`Receiver::count_rows`].
-pub(crate) fn decode_rows(chunk: &[u8]) -> Result<Vec<KeyValue>, CodecError> {
+/// Whether [`decode_rows`] applies to `chunk`, whose checksum this does not verify.
+pub(crate) fn has_rows(chunk: &[u8]) -> bool {
+    frame::head(chunk).is_ok_and(|head| matches!(head.kind, Kind::SnapshotRows | Kind::SnapshotBlock))
+}
+
+/// The records in a chunk that needs no other one, with their packs kept. They must then go to
+/// [`Receiver::count_rows`].
+pub(crate) fn decode_rows(chunk: &[u8]) -> Result<(Vec<KeyValue>, Encoding), CodecError> {
+    assert!(has_rows(chunk), "the chunk has rows");
     let (kind, payload) = only_frame(chunk)?;
-    assert_eq!(kind, Kind::SnapshotRows, "the chunk has rows");
-    rows(payload)
+    Ok((records_in(kind, payload, &mut block_chunk::Parts::default(), Packing::Keep)?, encoding_of(kind)))
+}
+
+fn encoding_of(kind: Kind) -> Encoding {
+    if kind == Kind::SnapshotRows { Encoding::Plain } else { Encoding::Compressed }
 }
 
 fn only_frame(chunk: &[u8]) -> Result<(Kind, &[u8]), CodecError> {
@@ -187,6 +233,10 @@ pub struct Receiver {
     rows: u64,
     digest: Option<Digest>,
     v2: v2::Assembler,
+    packing: Packing,
+    block_parts: block_chunk::Parts,
+    /// Of the last records.
+    encoding: Encoding,
 }
 
 fn malformed(reason: &str) -> CodecError {
@@ -194,6 +244,11 @@ fn malformed(reason: &str) -> CodecError {
 }
 
 impl Receiver {
+    /// [`Receiver::default`] unpacks.
+    pub fn new(packing: Packing) -> Self {
+        Receiver { packing, ..Receiver::default() }
+    }
+
     /// Adds the next chunk. Returns the snapshot after the last one.
     pub fn chunk(&mut self, chunk: &[u8]) -> Result<Option<Snapshot>, CodecError> {
         let (kind, payload) = only_frame(chunk)?;
@@ -212,9 +267,9 @@ impl Receiver {
                 self.leases.extend(leases.into_iter().map(Mirror::restore));
                 Ok(None)
             }
-            (Kind::SnapshotRows, Some(_)) => {
-                let records = rows(payload)?;
-                self.count_rows(&records)?;
+            (Kind::SnapshotRows | Kind::SnapshotBlock | Kind::SnapshotBlockPart, Some(_)) => {
+                let records = records_in(kind, payload, &mut self.block_parts, self.packing)?;
+                self.count_rows(&records, encoding_of(kind))?;
                 self.records.extend(records);
                 Ok(None)
             }
@@ -248,9 +303,14 @@ impl Receiver {
         self.v2.own = Some(own.v2().clone());
     }
 
-    /// The memory that the meta and the v2 store have taken so far.
+    /// How the last records were sent.
+    pub(crate) fn encoding(&self) -> Encoding {
+        self.encoding
+    }
+
+    /// The memory that the meta, the v2 store and the parts of a block have taken so far.
     pub(crate) fn resident_bytes(&self) -> u64 {
-        self.meta_bytes + self.v2.new_bytes
+        self.meta_bytes + self.v2.new_bytes + self.block_parts.peak_bytes
     }
 
     /// Takes the v2 store, after the last chunk.
@@ -264,12 +324,13 @@ impl Receiver {
     }
 
     /// Takes note of the next chunk, whose `records` the caller has decoded and keeps.
-    pub(crate) fn count_rows(&mut self, records: &[KeyValue]) -> Result<(), CodecError> {
+    pub(crate) fn count_rows(&mut self, records: &[KeyValue], encoding: Encoding) -> Result<(), CodecError> {
         self.require_no_end()?;
         if self.meta.is_none() {
             return Err(malformed("a chunk of rows is out of place"));
         }
         self.rows += records.len() as u64;
+        self.encoding = encoding;
         Ok(())
     }
 
@@ -297,7 +358,6 @@ impl Receiver {
 mod tests {
     use super::*;
     use crate::state::StateMeta;
-    use crate::types::{LogPosition, Revision};
 
     fn leases(count: i64) -> impl Iterator<Item = LeaseRecord> {
         (1..=count).map(|id| LeaseRecord { id: -id, ttl: 60, deadline: (id % 2 == 0).then_some(7) })
@@ -364,7 +424,7 @@ mod tests {
     fn rows_that_are_decoded_apart_pass_the_same_checks() {
         let (_, records, chunks) = stream(1000);
         let (mut receiver, mut decoded) = (Receiver::default(), Vec::new());
-        assert!(receiver.count_rows(&records).is_err(), "rows before meta");
+        assert!(receiver.count_rows(&records, Encoding::Plain).is_err(), "rows before meta");
         for chunk in &chunks {
             if !has_rows(chunk) {
                 receiver.chunk(chunk).expect("the end has the count of all rows");
@@ -372,11 +432,11 @@ mod tests {
             }
             assert!(decode_rows(&[chunk, &b"x"[..]].concat()).is_err(), "bytes after the frame");
             assert!(decode_rows(&chunk[..chunk.len() - 1]).is_err(), "cut off");
-            let rows = decode_rows(chunk).expect("intact");
-            receiver.count_rows(&rows).expect("in place");
+            let (rows, encoding) = decode_rows(chunk).expect("intact");
+            receiver.count_rows(&rows, encoding).expect("in place");
             decoded.extend(rows);
         }
         assert_eq!(decoded, records);
-        assert!(receiver.count_rows(&records).is_err(), "rows after the end");
+        assert!(receiver.count_rows(&records, Encoding::Plain).is_err(), "rows after the end");
     }
 }

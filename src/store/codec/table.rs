@@ -1,13 +1,8 @@
-//! Tables: the files of a checkpoint that hold its records, in revision order.
+//! Tables: the files of a checkpoint that hold its records, in revision order. A table is a sequence of
+//! [blocks](super::block), each of which ends with an index of entries.
 //!
-//! ```text
-//! table = block ...
-//! block = | large value ... | index: entry ... |
-//! ```
-//!
-//! An entry has a record's fields and key, and either its value or the summary of the block's next large value. So a
-//! start reads only the indexes. The [manifest](super::manifest) has the position and checksum of each index, and a
-//! summary has the checksum of its value. No checksum lies beside its bytes, so a lost or misdirected write is found too.
+//! An entry has a record's fields and key, and either its value or the summary of a large one. So a start reads only the
+//! indexes, whose positions are in the [manifest](super::manifest).
 
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +20,8 @@ type EntryV1<'a> = (FieldsV1, Blob<'a>, ValueV1<'a>);
 #[derive(Serialize, Deserialize)]
 enum ValueV1<'a> {
     Inline(#[serde(borrow)] Blob<'a>),
-    Large { length: u32, checksum: u32, hash: [u64; 2] },
+    Raw { length: u32, checksum: u32, hash: [u64; 2] },
+    Packed { length: u32, checksum: u32, hash: [u64; 2] },
 }
 
 /// A record in an index.
@@ -36,14 +32,17 @@ pub(crate) struct Entry<'a> {
     /// Empty if the value is large.
     pub inline: &'a [u8],
     pub large: Option<Summary>,
+    /// Whether the large value is in a pack.
+    pub is_packed: bool,
 }
 
 /// Appends the entry of `record` to an index.
-pub(crate) fn encode_entry(record: &KeyValue, index: &mut Vec<u8>) {
+pub(crate) fn encode_entry(record: &KeyValue, is_packed: bool, index: &mut Vec<u8>) {
     record.verify_head();
     let value = match record.summary() {
         None => ValueV1::Inline(Blob(record.inline_value())),
-        Some(Summary { length, checksum, hash }) => ValueV1::Large { length, checksum, hash },
+        Some(Summary { length, checksum, hash }) if is_packed => ValueV1::Packed { length, checksum, hash },
+        Some(Summary { length, checksum, hash }) => ValueV1::Raw { length, checksum, hash },
     };
     encode_into::<EntryV1<'_>>(index, &(FieldsV1::of(&record.fields()), Blob(record.key()), value));
 }
@@ -52,11 +51,14 @@ pub(crate) fn encode_entry(record: &KeyValue, index: &mut Vec<u8>) {
 pub(crate) fn decode_entry<'a>(index: &mut &'a [u8]) -> Result<Entry<'a>, CodecError> {
     let ((fields, key, value), used) = decode_first::<EntryV1<'_>>(SUBJECT, index)?;
     *index = &index[used..];
+    let is_packed = matches!(value, ValueV1::Packed { .. });
     let (inline, large) = match value {
         ValueV1::Inline(value) => (value.0, None),
-        ValueV1::Large { length, checksum, hash } => (&[][..], Some(Summary { length, checksum, hash })),
+        ValueV1::Raw { length, checksum, hash } | ValueV1::Packed { length, checksum, hash } => {
+            (&[][..], Some(Summary { length, checksum, hash }))
+        }
     };
-    Ok(Entry { fields: fields.restore(), key: key.0, inline, large })
+    Ok(Entry { fields: fields.restore(), key: key.0, inline, large, is_packed })
 }
 
 /// A list of revisions in about two bytes each.
@@ -110,7 +112,7 @@ mod tests {
         };
         let records = [&b"value"[..], &[7; 600]].map(|value| KeyValue::new(fields, b"key", value));
         let mut index = Vec::new();
-        records.iter().for_each(|record| encode_entry(record, &mut index));
+        records.iter().for_each(|record| encode_entry(record, false, &mut index));
         let hex: String = index.iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(
             hex,
@@ -118,10 +120,13 @@ mod tests {
              fb5802010406011204036b657901fb5802fcf987b79afd2650c3b5ee81b1a7fde6dd76be78864e0a"
         );
         let mut rest = &index[..];
-        assert_eq!(decode_entry(&mut rest), Ok(Entry { fields, key: b"key", inline: b"value", large: None }));
         assert_eq!(
             decode_entry(&mut rest),
-            Ok(Entry { fields, key: b"key", inline: b"", large: records[1].summary() })
+            Ok(Entry { fields, key: b"key", inline: b"value", large: None, is_packed: false })
+        );
+        assert_eq!(
+            decode_entry(&mut rest),
+            Ok(Entry { fields, key: b"key", inline: b"", large: records[1].summary(), is_packed: false })
         );
         assert!(rest.is_empty() && decode_entry(&mut rest).is_err());
     }

@@ -34,8 +34,7 @@ impl ValueBatch {
     pub fn new(records: Vec<KeyValue>) -> Self {
         let mut places: Vec<(Place, usize)> =
             records.iter().enumerate().filter_map(|(at, record)| Some((record.place()?, at))).collect();
-        // Tables are in revision order.
-        places.sort_by_key(|(_, at)| records[*at].revision());
+        places.sort_by_cached_key(|(place, at)| place.order(records[*at].revision()));
         let (mut runs, mut offsets) = (Vec::<Run>::new(), Vec::with_capacity(places.len()));
         for (Place { file, offset }, at) in places {
             let (end, next) = (offset + records[at].value_len() as u64, offsets.len());
@@ -59,6 +58,13 @@ impl ValueBatch {
         }
     }
 
+    /// What reading it will decompress.
+    pub fn packed_bytes(&self) -> usize {
+        let packs = self.runs.chunk_by(|left, right| Arc::ptr_eq(&left.file, &right.file));
+        let cold = packs.filter_map(|runs| runs[0].file.as_pack()).filter(|pack| !pack.is_cached());
+        cold.map(|pack| pack.id.summary.plain_bytes as usize).sum()
+    }
+
     /// Reads from the operating system's cache until that lacks something. Returns whether all values are read, so that
     /// [`ValueBatch::finish`] does not block.
     pub fn read_cached(&mut self) -> bool {
@@ -73,8 +79,8 @@ impl ValueBatch {
         let runs = std::mem::take(&mut self.runs);
         let waiting = runs.iter().flat_map(|run| &self.offsets[run.values.clone()]);
         read_ahead(waiting.map(|(_, at, _)| &self.records[*at].0));
-        // A single value is read below, as are those that have moved or are corrupt, which get their own errors there.
-        for run in runs.iter().filter(|run| run.values.len() > 1) {
+        // A single raw value is read below, as are those that have moved or are corrupt, which get their own errors there.
+        for run in runs.iter().filter(|run| run.values.len() > 1 || run.file.as_pack().is_some()) {
             self.read(run, |file, offset, buffer| file.read(offset, buffer).is_ok());
         }
         let load =

@@ -10,17 +10,24 @@ const MAX_GAP_BYTES: u64 = 16 * 1024;
 
 /// Lets the disk fetch the values of `records` that are not in memory. The caller bounds their size. Blocks.
 pub(crate) fn read_ahead<'a>(records: impl IntoIterator<Item = &'a KeyValue>) {
+    let cold = records.into_iter().filter(|record| record.is_cold());
+    let mut places: Vec<_> = cold.filter_map(|record| Some((record.place()?, record))).collect();
+    places.sort_by_cached_key(|(place, record)| place.order(record.revision()));
     let mut runs: Vec<(Arc<dyn ValueFile>, Range<u64>)> = Vec::new();
-    for record in records.into_iter().filter(|record| record.is_cold()) {
-        let Some(Place { file, offset }) = record.place() else { continue };
-        let end = offset + record.value_len() as u64;
+    for (Place { file, offset }, record) in places {
+        let (file, bytes) = match file.as_pack() {
+            Some(pack) if pack.is_cached() => continue,
+            Some(pack) => (pack.file.clone(), pack.extent()),
+            None => (file, offset..offset + record.value_len() as u64),
+        };
         match runs.last_mut() {
             Some((last, run))
-                if Arc::ptr_eq(last, &file) && (run.end..=run.end + MAX_GAP_BYTES).contains(&offset) =>
+                if Arc::ptr_eq(last, &file)
+                    && (run.start..=run.end + MAX_GAP_BYTES).contains(&bytes.start) =>
             {
-                run.end = end;
+                run.end = run.end.max(bytes.end);
             }
-            _ => runs.push((file, offset..end)),
+            _ => runs.push((file, bytes)),
         }
     }
     // The operating system detects a sequential scan by itself, and then reads further ahead than one batch.

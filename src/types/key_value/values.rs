@@ -6,7 +6,7 @@ use std::{fmt, io};
 use triomphe::ThinArc;
 
 use super::large::{Place, RELEASED, SharedBytes, Summary, Value};
-use super::{Header, KeyValue};
+use super::{Header, KeyValue, PackId};
 
 /// Where values may come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -196,6 +196,11 @@ impl KeyValue {
     /// Where the value is saved.
     pub(crate) fn place(&self) -> Option<Place> {
         self.large()?.slot().place.clone()
+    }
+
+    /// The pack that has the saved value.
+    pub(crate) fn pack_id(&self) -> Option<PackId> {
+        Some(self.large()?.slot().place.as_ref()?.file.as_pack()?.id)
     }
 
     /// Notes that the value is at `place`. True if that is its first place and it is in memory: the caller must then

@@ -9,6 +9,7 @@ use sim_world::{Files, NodeId, World};
 
 use super::{RECOVERABLE, SECRET_KEPT, secrets};
 use crate::disaster::console::{Console, Mishap};
+use crate::readable::readable;
 
 /// A line of `etched util backup status`.
 #[derive(Clone)]
@@ -48,7 +49,9 @@ impl Backup {
     pub async fn inspect(&mut self, world: &World, console: &Console) -> Checked {
         if self.is_judged && self.is_encrypted {
             let files = world.disk(self.file_server).synced_files();
-            if let Some((path, _)) = files.iter().find(|(_, file)| !secrets::positions(file).is_empty()) {
+            if let Some((path, _)) =
+                files.iter().find(|(_, file)| !secrets::positions(&readable(file)).is_empty())
+            {
                 violation!(SECRET_KEPT, "the encrypted backup has values in cleartext, in {path}");
             }
         }

@@ -5,6 +5,8 @@ use std::io::BufRead;
 
 use sim_world::Files;
 
+use crate::readable::readable;
+
 const PREFIX: &str = "secret-";
 const DIGITS: usize = 6;
 
@@ -28,5 +30,5 @@ pub fn positions(file: &[u8]) -> Vec<(usize, u64)> {
 
 /// The writes whose secrets are in `files`.
 pub fn in_files(files: &Files) -> BTreeSet<u64> {
-    files.values().flat_map(|file| positions(file)).map(|(_, write)| write).collect()
+    files.values().flat_map(|file| positions(&readable(file))).map(|(_, write)| write).collect()
 }

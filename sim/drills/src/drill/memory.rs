@@ -12,6 +12,7 @@ use sim_workloads::clients::transport::plain::{self, Reply};
 use sim_workloads::cluster::CLIENT_PORT;
 
 use super::alarms::{LOOK_MS, clear, compact, expect_full};
+use super::compression::text;
 use super::examiner::*;
 use super::membership::restart;
 use super::tables::{all_keys, defragment, filled};
@@ -34,9 +35,11 @@ pub async fn large_values(it: &mut Examiner) -> Checked {
     it.cluster.hold(node);
     it.run.world.kill(node);
     it.use_member(leader);
+    let compresses = it.random.coin();
     for number in 0..limit(it) * 5 / 4 / VALUE_BYTES {
-        it.call("a put", Request::Put(filled(&format!("key{number}"), number as u8, VALUE_BYTES)), "")
-            .await?;
+        let key = format!("key{number}");
+        let put = if compresses { text(&key, VALUE_BYTES) } else { filled(&key, number as u8, VALUE_BYTES) };
+        it.call("a put", Request::Put(put), "").await?;
     }
     defragment(it).await?;
     it.cluster.release(node);

@@ -8,6 +8,7 @@ mod backup_policy;
 mod bad_disks;
 mod budgets;
 mod compaction;
+mod compression;
 mod connections;
 mod counts;
 mod embedded_ports;
@@ -156,6 +157,8 @@ fn storage_exercises() -> Vec<Exercise> {
         "cluster:damage-found": tables::repairs, tables::lost_value;
         "cluster:bounded-log": tables::garbage, freed_disk::by_deletes;
         "raft:peer-protocol": tables::resumed_snapshot;
+        "cluster:bounded-log": compression::catch_up;
+        "cluster:damage-found": compression::corrupt_packs;
         "cluster:damage-found": missing_values::unreachable_copies, rebuilds::mutual_repair;
         "cluster:bounded-log": missing_values::slow_reader, tables::abandoned_snapshot;
         "cluster:runbook": rebuilds::deposed_leader;

@@ -127,14 +127,15 @@ pub async fn compacted_value(it: &mut Examiner) -> Checked {
 /// The log is damaged only before the end of the checkpoint. The member keeps its vote and its later entries.
 pub async fn saved_entry(it: &mut Examiner) -> Checked {
     it.use_follower()?;
-    it.call("a put", Request::Put(filled("saved", 0xc1, 600)), "").await?;
+    let saved = filled("saved", 0xc1, 600);
+    it.call("a put", Request::Put(saved.clone()), "").await?;
     it.settle().await?;
     defragment(it).await?;
     write_values(it, 0..2).await?;
     it.settle().await?;
     let (site, disk) = (stop(it, it.member()), it.run.world.disk(it.member()));
     for (path, image) in disk.durable_files().iter().filter(|(path, _)| path.ends_with(".log")) {
-        let found = image.windows(100).position(|bytes| bytes == [0xc1; 100]);
+        let found = image.windows(100).position(|bytes| saved.value.chunks(100).any(|part| part == bytes));
         found.inspect(|at| _ = disk.rot(path, *at as u64, 1));
     }
     for _ in 0..3 {

@@ -8,6 +8,8 @@ pub const ALL: &[(&str, &str)] = &[
     ("alarms::lost_member", "the leader ends the alarm of a member that is down"),
     ("backup_policy::odd_leader", "a leader that cannot continue the backup hands over"),
     ("bad_disks::restart_when_full", "the log waits for space on its disk"),
+    ("compression::catch_up", "a pack is copied without compressing it again"),
+    ("compression::corrupt_packs", "a value is repaired with another member's copy"),
     ("freed_disk::by_deletes", "a full disk takes the reserve"),
     ("joins::added_again", "a removed member that was added again starts on its old directory"),
     ("lagging_reads::permissions", "a token is voided between a change of users and its place in the log"),

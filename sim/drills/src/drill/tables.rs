@@ -2,7 +2,7 @@
 
 use etched::types::limits::SCRUB_INTERVAL_MS;
 use etched_proto::etcdserverpb as pb;
-use etched_testkit::Request;
+use etched_testkit::{Request, noise};
 use sim_check::{Checked, Link};
 use sim_world::{BadWrite, NodeId};
 use tonic::Code;
@@ -15,9 +15,9 @@ use super::outages::set_links;
 pub const VALUE_BYTES: usize = 20_000;
 const REPAIRED_TABLES: &str = "etched_storage_repaired_tables_total";
 
-/// A put whose value is `byte` throughout, so that it can be found in a file.
+/// A put whose value depends only on `byte` and does not compress, so that it can be found in a file.
 pub fn filled(key: &str, byte: u8, bytes: usize) -> pb::PutRequest {
-    pb::PutRequest { value: vec![byte; bytes].into(), ..put(key, 0) }
+    pb::PutRequest { value: noise(byte.into(), bytes).into(), ..put(key, 0) }
 }
 
 pub fn all_keys() -> pb::RangeRequest {
@@ -38,19 +38,19 @@ pub async fn empty_cache(it: &mut Examiner) -> Checked {
 
 /// The newest table of `node` that has the value of [`filled`], and its offset.
 fn find_value(it: &Examiner, node: NodeId, byte: u8) -> Examined<(String, u64)> {
-    let disk = it.run.world.disk(node);
+    let (disk, value) = (it.run.world.disk(node), noise(byte.into(), VALUE_BYTES));
     // A power cut brings back older tables that were removed.
     let found = disk.tables().into_iter().rev().find_map(|path| {
         let at = disk
             .synced_image(&path)?
             .windows(VALUE_BYTES)
-            .position(|bytes| bytes.iter().all(|it| *it == byte))?;
+            .position(|bytes| bytes[0] == value[0] && bytes == value)?;
         Some((path, at as u64))
     });
     found.ok_or_else(|| it.failure(format!("no table of {node} has an intact value of {byte:#x}")))
 }
 
-/// Flips a bit in the middle of that value. The index before it may end in `byte`, and then seems to be its start.
+/// Flips a bit in the middle of that value.
 pub fn rot_value(it: &Examiner, node: NodeId, byte: u8) -> Checked {
     let (path, offset) = find_value(it, node, byte)?;
     it.run.world.disk(node).rot(&path, offset + VALUE_BYTES as u64 / 2, 1);
@@ -145,7 +145,7 @@ pub async fn write_values(it: &mut Examiner, numbers: impl Iterator<Item = u8>) 
     Ok(())
 }
 
-fn table_bytes(it: &Examiner) -> usize {
+pub fn table_bytes(it: &Examiner) -> usize {
     let disk = it.run.world.disk(it.member());
     disk.tables().iter().filter_map(|path| disk.synced_image(path)).map(|image| image.len()).sum()
 }

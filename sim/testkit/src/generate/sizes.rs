@@ -4,9 +4,12 @@ use etched_proto::etcdserverpb as pb;
 use pb::request_op::Request as Op;
 
 use super::{Generator, Hint};
+use crate::noise;
 
 /// The limit of operations in a transaction, at its default (etcd:T1).
 const MAX_TXN_OPS: u64 = 128;
+/// From this length on, every third value does not compress.
+const NOISY_BYTES: usize = 128;
 
 /// Sizes of values and transactions.
 #[derive(Clone, Copy, Debug)]
@@ -47,6 +50,9 @@ impl Generator {
         };
         if self.chance(self.sizes.long_values_per_mille) {
             let length = self.length(self.sizes.max_value_bytes);
+            if self.values.is_multiple_of(3) && length >= NOISY_BYTES {
+                value.extend(noise(self.values, length - value.len()));
+            }
             value.resize(length.max(value.len()), b'.');
         }
         value

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use etched::runtime::Runtime;
 use etched_proto::etcdserverpb as pb;
-use etched_testkit::Request;
+use etched_testkit::{Request, noise};
 use pb::request_op::Request as Op;
 use sim_check::Outcome;
 use sim_world::rng::RandomStream;
@@ -83,8 +83,9 @@ fn put_many(random: &mut RandomStream, next: &mut u64) -> pb::TxnRequest {
     pb::TxnRequest { success: (first..first + count).map(put).collect(), ..Default::default() }
 }
 
-/// A put whose size is a few bytes below or above the limit.
+/// A put whose size is a few bytes below or above the limit. Most do not compress.
 fn put_near_limit(random: &mut RandomStream, number: u64, max_request_bytes: usize) -> pb::PutRequest {
     let length = max_request_bytes - 200 + random.below(220) as usize;
-    pb::PutRequest { key: key(number), value: vec![b'y'; length].into(), ..Default::default() }
+    let value = if length.is_multiple_of(4) { vec![b'y'; length] } else { noise(number, length) };
+    pb::PutRequest { key: key(number), value: value.into(), ..Default::default() }
 }

@@ -10,8 +10,10 @@ use crate::cli::util::survivors;
 use crate::etcd::import::{DATABASE, EtcdMember, ImportError, InputFile};
 use crate::node::directory::paths::{self, EtcdFolders};
 use crate::node::{NodeConfig, Survivor};
+use crate::state::insight::pb::UsageResponse;
 use crate::state::insight::{Grouping, usage};
 use crate::state::v2;
+use crate::store::checkpoint::peek_table_bytes;
 
 /// etcd may change its files while they are read.
 const READ_ATTEMPTS: usize = 5;
@@ -37,12 +39,11 @@ pub(super) async fn measure<H: UtilHost>(
     if paths::is_in_use(host, Path::new(path)) {
         return Err(format!("{path} is in use; ask its member instead, with --endpoints"));
     }
-    let survivor = Survivor::read::<H::Runtime>(&survivors::open(host, path)?)
-        .await
-        .map_err(|error| error.to_string())?;
+    let disk = survivors::open(host, path)?;
+    let survivor = Survivor::read::<H::Runtime>(&disk).await.map_err(|error| error.to_string())?;
     Ok(Report {
         source: path.to_owned(),
-        usage: usage(&survivor.view(), grouping),
+        usage: UsageResponse { table_bytes: peek_table_bytes(&disk), ..usage(&survivor.view(), grouping) },
         file_bytes: None,
         note: None,
     })

@@ -55,6 +55,7 @@ impl Report {
             "revision": self.revision(),
             "compact_revision": self.usage.compact_revision,
             "db_size": self.usage.db_size,
+            "table_bytes": Some(self.usage.table_bytes).filter(|bytes| *bytes > 0),
             "file_bytes": self.file_bytes,
             "note": self.note,
             "total": figures(self.total()),
@@ -97,6 +98,12 @@ impl Report {
                 .map(size);
         let mut text = format!("{} at revision {}, {compacted}\n", printable(&self.source), self.revision());
         text += &format!("DB SIZE {all} = {live} live (█) + {history} history (░) + {other} other\n");
+        if self.usage.table_bytes > 0 {
+            text += &format!(
+                "These sizes are uncompressed, as quotas count them. On disk, the tables take {}, beside the log.\n",
+                size(self.usage.table_bytes)
+            );
+        }
         if let Some(bytes) = self.file_bytes {
             text += &format!(
                 "These are the sizes on Etched. In etcd's format, with its free pages, the file has {}.\n",

@@ -122,7 +122,7 @@ fn a_rebuild_never_takes_installed_tables_for_those_of_an_interrupted_snapshot()
     leader.steps(200, &mut 7);
     let mut member = Member::new(&disk, SMALL);
     for record in leader.state.view().physical_records_from(Revision::default()) {
-        member.incoming.add(std::slice::from_ref(record)).unwrap();
+        member.incoming.add(std::slice::from_ref(record), Encoding::Compressed).unwrap();
         run(member.incoming.list_full_tables()).unwrap().unwrap();
     }
     let (staged, index) = (member.incoming.stage().unwrap(), leader.index);

@@ -1,5 +1,6 @@
 //! The checkpoint on a disk in memory, beside a state that has all its values in memory and is never saved.
 
+mod compression;
 mod convert;
 mod damage;
 mod draft;
@@ -10,10 +11,12 @@ mod power_cuts;
 use super::*;
 use crate::runtime::memory::{Loss, Memory, MemoryDisk, draw, run};
 use crate::state::View;
+use crate::store::codec::Encoding;
+use crate::types::limits::COMPRESSION_LEVEL;
 use crate::types::{
-    Command, CompactionRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, Envelope,
-    KeyRange, KeyValueFields, LeaseTick, PutRequest, Reads, RequestId, RequestOp, TxnRequest,
-    set_inline_bytes,
+    ClusterVersion, Command, CompactionRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest,
+    DowngradeStep, Envelope, KeyRange, KeyValueFields, LeaseTick, PutRequest, Reads, RequestId, RequestOp,
+    TxnRequest, set_inline_bytes,
 };
 
 /// What a run may vary. None of it may change a result.
@@ -51,9 +54,32 @@ fn membership(index: u64) -> Bytes {
     Bytes::from(format!("members at {index}"))
 }
 
+fn downgrade() -> Command {
+    Command::Downgrade(DowngradeStep::Enable(ClusterVersion::PRESENT.previous().expect("there is one")))
+}
+
+/// The next step of an upgrade, a downgrade and its cancellation, which change the encoding of the tables.
+fn change_of_version(state: &State) -> Option<Command> {
+    match (state.revision() % 150, state.downgrade()) {
+        (20.., None) if state.level() < COMPRESSION_LEVEL => Some(Command::RaiseLevel(COMPRESSION_LEVEL)),
+        (120.., None) => Some(downgrade()),
+        (..120, Some(_)) => Some(Command::Downgrade(DowngradeStep::End)),
+        _ => None,
+    }
+}
+
+/// Two in three compress.
+fn random_value(random: &mut u64) -> Bytes {
+    let (kind, length, mut noise) = (draw(random) as u8 % 3, draw(random) as usize % 4 * 90, 1);
+    (0..length).map(|_| if kind == 2 { draw(&mut noise) as u8 } else { kind }).collect()
+}
+
 fn random_command(state: &State, random: &mut u64) -> Command {
+    if let Some(command) = change_of_version(state) {
+        return command;
+    }
     let key = Bytes::from(format!("key-{}", draw(random) % 20));
-    let value = Bytes::from(vec![draw(random) as u8 % 3; draw(random) as usize % 4 * 90]);
+    let value = random_value(random);
     let put = PutRequest { key: key.clone(), value: value.clone(), ..PutRequest::default() };
     match draw(random) % 18 {
         0..8 => Command::Put(put),
@@ -180,7 +206,7 @@ impl Member {
         meanwhile(self).await?;
         for record in view.physical_records_from(first).take_while(|record| record.revision() <= last) {
             let value = record.fetch(Reads::Blocking).map_err(CheckpointError::unread)?;
-            rewrite.push(record, if record.summary().is_some() { &value } else { &[] })?;
+            rewrite.push(record, value)?;
         }
         self.tables.adopt(rewrite.finish()?);
         Ok(true)
@@ -199,7 +225,8 @@ impl Member {
             if at > self.incoming.held() {
                 let Some(fewer) = left.checked_sub(1) else { return Ok(false) };
                 left = fewer;
-                self.incoming.add(&[KeyValue::new(record.fields(), record.key(), record.value())])?;
+                let copy = KeyValue::new(record.fields(), record.key(), record.value());
+                self.incoming.add(&[copy], Encoding::of(&leader.state.view()))?;
                 self.incoming.list_full_tables().await?;
             }
             let held =

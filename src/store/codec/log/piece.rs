@@ -1,7 +1,7 @@
 //! A piece of the log in a continuous backup: consecutive entries, and marks that say when an entry was applied.
 //!
 //! The payload begins with the length of a head (four bytes, little-endian). Entries follow the head as records of the
-//! log, each with its own checksum.
+//! log, each with its own checksum. From format 4 on, the payload is compressed as a whole.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use super::{EntryRef, Record};
 use crate::store::codec::frame::{self, Kind};
 use crate::store::codec::mirror::Mirror;
 use crate::store::codec::wire_types::PositionV1;
-use crate::store::codec::{CodecError, decode_exact, encode_into};
+use crate::store::codec::{CodecError, compressed, decode_exact, encode_into};
 use crate::types::{Digest, LogEntry, LogPosition};
 
 const SUBJECT: &str = "piece of the backup's log";
@@ -71,9 +71,21 @@ pub fn encode(piece: &LogPiece) -> Vec<u8> {
     frame::finish(buffer)
 }
 
+/// The compressed form of an [encoded](encode) piece.
+pub fn compress(encoded: &[u8]) -> Vec<u8> {
+    let mut buffer = frame::begin(Kind::CompressedLog);
+    compressed::encode_into(&mut buffer, &encoded[frame::HEAD_BYTES..]);
+    frame::finish(buffer)
+}
+
 /// Decodes the frame that fills `bytes` exactly. The entries follow each other and `previous`.
 pub fn decode(bytes: &[u8]) -> Result<LogPiece, CodecError> {
-    let payload = frame::expect(SUBJECT, Kind::ArchivedLog, bytes)?;
+    let payload = match frame::head(bytes)?.kind {
+        Kind::CompressedLog => {
+            compressed::decode(SUBJECT, frame::expect(SUBJECT, Kind::CompressedLog, bytes)?)?
+        }
+        _ => frame::expect(SUBJECT, Kind::ArchivedLog, bytes)?.into(),
+    };
     let malformed = |reason: &str| CodecError::Malformed { subject: SUBJECT, reason: reason.to_owned() };
     let (length, rest) = payload.split_first_chunk::<4>().ok_or_else(|| malformed("it has no header"))?;
     let (head, mut rest) = rest
@@ -122,6 +134,15 @@ mod tests {
         assert_eq!(decode(&bytes), Ok(piece()));
         let hex: String = bytes[frame::HEAD_BYTES..][..16].iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(hex, "0a0000000207040106fbd0070609071d");
+    }
+
+    #[test]
+    fn a_compressed_piece_has_the_same_entries() {
+        let mut piece = piece();
+        piece.entries[1].payload = Payload::Command(vec![b'c'; 5000].into());
+        let stored = compress(&encode(&piece));
+        assert!(stored.len() < 200, "{}", stored.len());
+        assert_eq!(decode(&stored), Ok(piece));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! that was replaced or deleted.
 
 use etched::runtime::channel::oneshot;
+use etched_proto::etcdserverpb as pb;
 use etched_proto::mvccpb::KeyValue;
 use etched_testkit::Request;
 use sim_check::Checked;
@@ -10,7 +11,6 @@ use sim_world::Files;
 use sim_world::rng::RandomStream;
 
 use super::super::examiner::{Examined, Examiner, delete, pause, put};
-use super::super::tables::filled;
 use super::program::{Program, expect_words, found_with};
 use super::writer::{Writer, records};
 
@@ -33,7 +33,8 @@ async fn salvage(it: &mut Examiner, programs: &[Program]) -> Checked {
     let mut writer = Writer::new(it, &programs[0]).await?;
     for round in 0..it.random.between(2, 4) {
         // Without its first segment, the log cannot stand in for the checkpoint.
-        writer.send(it, &programs[0], Request::Put(filled("filler", FILLER, 35_000))).await?;
+        let filler = pb::PutRequest { value: vec![FILLER; 35_000].into(), ..put("filler", 0) };
+        writer.send(it, &programs[0], Request::Put(filler)).await?;
         writer.send(it, &programs[0], Request::Put(put(&format!("once{round}"), 600))).await?;
         let count = it.random.between(10, 30);
         writer.write(it, &programs[0], count).await?;

@@ -5,6 +5,7 @@ use sim_world::{DiskControl, Files};
 
 use super::super::examiner::{Examined, Examiner, pause};
 use super::program::{Program, READY, expect_words, found, found_with};
+use crate::readable::readable;
 
 const REPLACES: &[(&str, &str)] = &[("replace-lost-member", "true")];
 const BOOTSTRAPPED: &str = "has already been bootstrapped";
@@ -54,7 +55,10 @@ async fn restart_replaced(program: &mut Program) -> &mut Program {
 /// Whether a file whose path has `folder` holds `text`.
 fn holds(program: &Program, folder: &str, text: &str) -> bool {
     let has_text = |bytes: &[u8]| bytes.windows(text.len()).any(|window| window == text.as_bytes());
-    disk(program).synced_files().iter().any(|(path, bytes)| path.contains(folder) && has_text(bytes))
+    disk(program)
+        .synced_files()
+        .iter()
+        .any(|(path, bytes)| path.contains(folder) && has_text(&readable(bytes)))
 }
 
 /// A service manager starts each founder once the last has started. Some are killed or wiped meanwhile.

@@ -3,10 +3,17 @@
 //! Where the bytes are is no part of the replicated state. All views share a record, so they all follow when its value
 //! moves. After compaction has removed the record, only a hold (`types/hold`) keeps the value.
 
+mod pack;
+mod pack_cache;
+
+pub(crate) use pack::{Pack, PackId, PackSummary};
+pub(crate) use pack_cache::PackCache;
+
 use std::io;
 use std::ops::{Deref, Range};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
+use super::Revision;
 use crate::types::Digest;
 
 /// The box has exactly the value's size. Allocators round sizes up, and values of exactly 8 or 10 KiB are more frequent
@@ -24,6 +31,10 @@ pub(crate) enum Value<'a> {
 }
 
 impl Value<'_> {
+    pub fn into_owned(self) -> Value<'static> {
+        Value::Shared(self.into_shared())
+    }
+
     pub(super) fn into_shared(self) -> SharedBytes {
         match self {
             Value::Borrowed(bytes) => SharedBytes::new(bytes.into()),
@@ -59,6 +70,13 @@ pub(crate) trait ValueFile: Send + Sync {
     fn note_hit(&self) {}
     /// One of its values is corrupt, and there is a good copy.
     fn note_damage(&self) {}
+    /// Where its packs stay for a while after they are decompressed.
+    fn pack_cache(&self) -> Option<&PackCache> {
+        None
+    }
+    fn as_pack(&self) -> Option<&Pack> {
+        None
+    }
 }
 
 /// Where a value is stored.
@@ -66,6 +84,15 @@ pub(crate) trait ValueFile: Send + Sync {
 pub(crate) struct Place {
     pub file: Arc<dyn ValueFile>,
     pub offset: u64,
+}
+
+impl Place {
+    /// Sorts values as they lie in the tables. `revision` is that of this one's record.
+    pub(super) fn order(&self, revision: Revision) -> (Revision, u64, u64) {
+        self.file
+            .as_pack()
+            .map_or((revision, 0, 0), |pack| (pack.id.block_end, pack.id.offset + 1, self.offset))
+    }
 }
 
 /// What is known of a large value without its bytes.
