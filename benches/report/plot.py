@@ -60,7 +60,7 @@ def draw_curve(axes: Axes, sections: Figures, section: str) -> None:
     for server, (label, colour) in SERVERS.items():
         for column, style in [("p99", "o-"), ("median", ":")]:
             rows = {name: list(getattr(it, server).values()) for name, it in figures.items() if name.endswith(f"; {column}, ms")}
-            points = {int(name.split()[0].replace(",", "")): values for name, values in rows.items() if values}
+            points = {int(name.split()[0].replace(",", "")): values for name, values in rows.items() if values and name[0].isdigit()}
             if not points:
                 continue
             axes.plot(list(points), list(map(statistics.median, points.values())), style, color=colour, label=f"{label}, {column}")

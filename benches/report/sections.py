@@ -50,7 +50,7 @@ SECTIONS: dict[str, Section] = {
         minor="CPU",
         shows_ratios=True,
     ),
-    "kubernetes": Section([VERSUS + "kubernetes"]),
+    "kubernetes": Section([VERSUS + "kubernetes", VERSUS + "incompressible"]),
     "churn": Section([VERSUS + "churn"], is_single_run=True),
     "churn-cluster": Section([VERSUS + "churn --nodes 3 --megabytes 9000"], is_single_run=True),
     "million-keys": Section([VERSUS + "million-keys"], minor="from before|meanwhile"),

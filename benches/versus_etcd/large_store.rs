@@ -1,4 +1,4 @@
-//! One member with more data than it may keep in memory: values of 6 kB, and default flags except for the quota.
+//! One member with more data than it may keep in memory: the values are pods, and it has default flags except for the quota.
 
 use std::cell::{Cell, RefCell};
 
@@ -7,13 +7,14 @@ use futures_util::future::join_all;
 
 use super::figure::figure;
 use super::figures::{sampled, seconds};
+use super::generator::workload::TYPICAL;
 use super::kubernetes::maintenance::add_learner;
+use super::kubernetes::objects::{pods_in, ready_pod};
 use super::load::{key, scatter};
 use super::resources::{anonymous_bytes, disk_bytes};
 use super::servers::{Cluster, Product};
 use super::{Options, mass_delete};
 
-const VALUE_BYTES: usize = 6000;
 const CLIENTS: usize = 200;
 const CONNECTIONS: u64 = 10;
 /// Each of these rounds overwrites a twentieth of the keys and compacts.
@@ -22,9 +23,9 @@ const UPDATE_ROUNDS: u64 = 20;
 pub async fn run(options: &Options, product: &Product) {
     let bytes = options.megabytes.unwrap_or(4000) * 1_000_000;
     let mut cluster = Cluster::start(product, 1, &options.dir).await;
-    let (keys, memory, disk) = (bytes / VALUE_BYTES as u64, Cell::new(0), Cell::new(0));
+    let (keys, memory, disk) = (pods_in(bytes, TYPICAL), Cell::new(0), Cell::new(0));
     let (directory, process) = (cluster.data_dir(0), cluster.process_id(0));
-    let filling = seconds(put_all(&cluster, 0..keys));
+    let filling = seconds(put_all(&cluster, 0..keys, 0));
     figure("Filling it, s", sampled(&memory, || anonymous_bytes(process), filling).await);
     figure("Disk space per byte", disk_bytes(&directory) as f64 / bytes as f64);
     cluster.kill(0);
@@ -42,7 +43,8 @@ pub async fn run(options: &Options, product: &Product) {
     let updates = async {
         for round in 0..UPDATE_ROUNDS {
             let count = keys / UPDATE_ROUNDS;
-            put_all(&cluster, (round * count..(round + 1) * count).map(|at| scatter(at) % keys)).await;
+            put_all(&cluster, (round * count..(round + 1) * count).map(|at| scatter(at) % keys), round + 1)
+                .await;
             compact(&cluster).await;
         }
     };
@@ -52,8 +54,8 @@ pub async fn run(options: &Options, product: &Product) {
     mass_delete::delete_all(&cluster).await;
 }
 
-/// Puts the keys with these numbers.
-async fn put_all(cluster: &Cluster, numbers: impl Iterator<Item = u64>) {
+/// Puts a version of the keys with these numbers.
+async fn put_all(cluster: &Cluster, numbers: impl Iterator<Item = u64>, version: u64) {
     let connections =
         join_all((0..CONNECTIONS).map(async |_| cluster.kv(0).await.expect("a connection"))).await;
     let numbers = RefCell::new(numbers);
@@ -61,7 +63,7 @@ async fn put_all(cluster: &Cluster, numbers: impl Iterator<Item = u64>) {
     let clients = connections.iter().cycle().take(CLIENTS).map(async |kv| {
         let mut kv = kv.clone();
         while let Some(number) = next() {
-            let value = scatter(number).to_le_bytes().repeat(VALUE_BYTES / 8).into();
+            let value = ready_pod(number, version, TYPICAL).into();
             kv.put(pb::PutRequest { key: key(number), value, ..Default::default() }).await.expect("a put");
         }
     });

@@ -10,6 +10,8 @@ mod faults;
 mod figure;
 mod figures;
 mod footprint;
+#[path = "../shared/generator/mod.rs"]
+mod generator;
 mod http2;
 mod journal;
 mod kubernetes;
@@ -34,8 +36,9 @@ const HELP: &str = "modes:
   speed            puts and linearizable gets: rate, latency and CPU per request (default)
   footprint        three members: peak memory during puts, bytes written for a put
   million-keys     memory, restart, a page of a range, a delete of all keys; also named memory and paging
-  large-store      gigabytes of 6 kB values: memory, disk space, restart, catch-up, a delete of all keys
+  large-store      gigabytes of pods: memory, disk space, restart, catch-up, a delete of all keys
   kubernetes       the load of Kubernetes: latency at a series of rates
+  incompressible   that load at one rate, with random values
   churn            30 GB of pods and history, rewritten twice: latency, memory, disk space, restart
   soak             that load at one rate: memory, disk space and descriptors each minute
   maintenance      that load during a snapshot, a catch-up and a backup: latency, memory; restart, restore
@@ -57,8 +60,8 @@ options:
   --clients N      number of clients, each with one request in flight (grants, keep-alives)
   --connections N  number of connections (grants, keep-alives)
   --leases N       number of leases (grants, mass-expiry)
-  --megabytes A,B  sizes of the data (kubernetes, soak: default 400; maintenance: 1000; large-store: 4000; churn: 30000)
-  --rate N         requests a second (kubernetes, churn: the first step, default 250; soak, maintenance: 500)
+  --megabytes A,B  sizes of the data (kubernetes, incompressible, soak: default 400; maintenance: 1000; large-store: 4000; churn: 30000)
+  --rate N         requests a second (kubernetes, churn: the first step, default 250; soak, maintenance: 500; incompressible: 2000)
   --minutes N      duration (soak); default 60
   --rounds N       repetitions
   --seconds N      duration of a measurement (failover: of the slow leader)
@@ -169,6 +172,7 @@ async fn run(mode: &str, options: &Options, product: &Product) {
         "million-keys" | "memory" | "paging" => million_keys::run(options, product).await,
         "large-store" => large_store::run(options, product).await,
         "kubernetes" => kubernetes::run(options, product).await,
+        "incompressible" => kubernetes::incompressible(options, product).await,
         "churn" => churn::run(options, product).await,
         "soak" => kubernetes::soak(options, product).await,
         "maintenance" => kubernetes::maintenance::run(options, product).await,

@@ -15,14 +15,14 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use tonic::Status;
 
+use crate::generator::pod;
+use crate::generator::workload::Shape;
 use crate::kubernetes::calls::{self, List, connect};
-use crate::kubernetes::objects::Resource;
+use crate::kubernetes::objects::{Resource, pods_in, ready_pod};
 use crate::kubernetes::offer::Requests;
-use crate::load::scatter;
 use crate::servers::Cluster;
 
-const LEAST_BYTES: u64 = 10_000;
-const MOST_BYTES: u64 = 20_000;
+const LARGE: Shape = &[4, 5];
 /// Pods in one transaction of the initial load.
 const LOAD_PODS: usize = 50;
 /// Pods that are read back after a restart.
@@ -35,8 +35,28 @@ struct Slot {
     /// Both are 0 while the pod does not exist.
     revision: i64,
     version: i64,
+    /// Size of the value that was sent last.
+    bytes: u32,
     /// Whether a request for the pod is in flight.
     is_busy: bool,
+}
+
+impl Slot {
+    fn key(&self) -> Bytes {
+        pod::key(self.name).into()
+    }
+
+    fn value(&self, version: i64) -> Bytes {
+        ready_pod(self.name, version as u64, LARGE).into()
+    }
+
+    /// Writes the next version.
+    fn put(&mut self) -> pb::RequestOp {
+        let value = self.value(self.version + 1);
+        self.bytes = value.len() as u32;
+        let put = pb::PutRequest { key: self.key(), value, ..Default::default() };
+        pb::RequestOp { request: Some(pb::request_op::Request::RequestPut(put)) }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -48,7 +68,6 @@ enum Change {
 pub struct Pods {
     /// A connection to each member for requests, and one for its watch.
     channels: Vec<[GrpcChannel; 2]>,
-    filler: Bytes,
     slots: RefCell<Vec<Slot>>,
     /// The slots without a pod.
     vacant: RefCell<Vec<usize>>,
@@ -66,17 +85,13 @@ pub struct Pods {
 impl Pods {
     /// Creates pods whose values have about `bytes` together.
     pub async fn create(cluster: &Cluster, bytes: u64) -> Pods {
-        let mut rng = ChaCha8Rng::seed_from_u64(0);
-        let mut filler = vec![0; 2 * MOST_BYTES as usize];
-        rng.fill_bytes(&mut filler);
-        let count = (bytes / LEAST_BYTES.midpoint(MOST_BYTES)).max(1000) as usize;
-        let slot = |name| Slot { name, revision: 0, version: 0, is_busy: false };
+        let count = pods_in(bytes, LARGE).max(1000) as usize;
+        let slot = |name| Slot { name, revision: 0, version: 0, bytes: 0, is_busy: false };
         let pods = Pods {
             channels: connect(cluster).await,
-            filler: filler.into(),
             slots: RefCell::new((0..count as u64).map(slot).collect()),
             vacant: RefCell::default(),
-            rng: RefCell::new(rng),
+            rng: RefCell::new(ChaCha8Rng::seed_from_u64(0)),
             list: List::default(),
             watched: vec![Cell::new(0); cluster.size()],
             newest_revision: Cell::new(0),
@@ -91,7 +106,7 @@ impl Pods {
     }
 
     async fn create_part(&self, member: u64, part: std::ops::Range<usize>) {
-        let success = self.slots.borrow()[part.clone()].iter().map(|slot| self.put(slot)).collect();
+        let success = self.slots.borrow_mut()[part.clone()].iter_mut().map(Slot::put).collect();
         let response = self.kv(member).txn(pb::TxnRequest { success, ..Default::default() }).await;
         let revision = response.expect("pods are created").into_inner().header.expect("a header").revision;
         self.slots.borrow_mut()[part].iter_mut().for_each(|slot| self.note(slot, Change::Put, revision));
@@ -102,18 +117,6 @@ impl Pods {
         KvClient::new(channel.clone()).max_decoding_message_size(usize::MAX)
     }
 
-    fn value(&self, name: u64, version: i64) -> Bytes {
-        let length = LEAST_BYTES + scatter(name) % (MOST_BYTES - LEAST_BYTES);
-        let start = scatter(name + version as u64) % MOST_BYTES;
-        self.filler.slice(start as usize..(start + length) as usize)
-    }
-
-    fn put(&self, slot: &Slot) -> pb::RequestOp {
-        let (key, value) = (Resource::Pod.key(slot.name), self.value(slot.name, slot.version + 1));
-        let put = pb::PutRequest { key, value, ..Default::default() };
-        pb::RequestOp { request: Some(pb::request_op::Request::RequestPut(put)) }
-    }
-
     /// Notes an acknowledged change.
     fn note(&self, slot: &mut Slot, change: Change, revision: i64) {
         self.newest_revision.set(self.newest_revision.get().max(revision));
@@ -122,7 +125,7 @@ impl Pods {
             return;
         }
         (slot.revision, slot.version) = (revision, slot.version + 1);
-        self.written_bytes.update(|bytes| bytes + self.value(slot.name, slot.version).len() as u64);
+        self.written_bytes.update(|bytes| bytes + u64::from(slot.bytes));
     }
 
     /// Draws a pod that exists and has no request in flight. Unlike a stride, this leaves some pods alone for long, so
@@ -138,10 +141,10 @@ impl Pods {
     async fn swap(&self, turn: u64, at: usize, change: Change) -> Result<(), Status> {
         let mut slot = self.slots.borrow()[at];
         self.slots.borrow_mut()[at].is_busy = true;
-        let key = Resource::Pod.key(slot.name);
+        let key = slot.key();
         let delete = pb::DeleteRangeRequest { key: key.clone(), ..Default::default() };
         let operation = match change {
-            Change::Put => self.put(&slot),
+            Change::Put => slot.put(),
             Change::Delete => {
                 pb::RequestOp { request: Some(pb::request_op::Request::RequestDeleteRange(delete)) }
             }
@@ -167,11 +170,11 @@ impl Pods {
     /// Reads a pod, and checks that it is no older than the client knows.
     async fn read(&self, turn: u64, at: usize) -> Result<Option<KeyValue>, Status> {
         let slot = self.slots.borrow()[at];
-        let response = self.kv(turn).range(calls::get(Resource::Pod.key(slot.name))).await?;
+        let response = self.kv(turn).range(calls::get(slot.key())).await?;
         let found = response.into_inner().kvs.pop();
         if let Some(pod) = &found {
             assert!(pod.mod_revision >= slot.revision, "pod {} is stale", slot.name);
-            assert!(pod.value == self.value(slot.name, pod.version), "pod {} has a wrong value", slot.name);
+            assert!(pod.value == slot.value(pod.version), "pod {} has a wrong value", slot.name);
         }
         Ok(found)
     }

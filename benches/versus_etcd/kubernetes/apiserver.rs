@@ -16,8 +16,9 @@ use pb::lease_client::LeaseClient;
 use tonic::Status;
 
 use super::calls::{self, List, connect, get};
-use super::objects::{NODES, Resource, filler};
+use super::objects::{Resource, Values};
 use super::offer::Requests;
+use crate::generator::{NODES, pod};
 use crate::servers::Cluster;
 
 /// Kubernetes compacts every five minutes, and keeps events for an hour. Here a short run must see both.
@@ -30,7 +31,7 @@ const LOAD_OBJECTS: u64 = 50;
 pub struct ApiServers {
     /// By member, then by resource.
     channels: Vec<[GrpcChannel; Resource::ALL.len()]>,
-    filler: Bytes,
+    values: Values,
     /// The modification revisions of the pods and of the nodes' leases.
     versions: [Vec<AtomicI64>; 2],
     newest_revision: AtomicI64,
@@ -44,10 +45,10 @@ pub struct ApiServers {
 
 impl ApiServers {
     /// Connects over TLS, and creates `pods` pods and the leases of the nodes.
-    pub async fn start(cluster: &Cluster, pods: u64) -> Arc<ApiServers> {
+    pub async fn start(cluster: &Cluster, pods: u64, values: Values) -> Arc<ApiServers> {
         let servers = ApiServers {
             channels: connect(cluster).await,
-            filler: filler(),
+            values,
             versions: [pods, NODES].map(|count| (0..count).map(|_| AtomicI64::new(0)).collect()),
             newest_revision: AtomicI64::new(0),
             lease: AtomicI64::new(0),
@@ -71,7 +72,7 @@ impl ApiServers {
     }
 
     async fn create(&self, member: u64, resource: Resource, numbers: std::ops::Range<u64>) {
-        let success = numbers.clone().map(|number| self.put(resource, number)).collect();
+        let success = numbers.clone().map(|number| self.put(resource, number, 0).1).collect();
         let response = self.kv(member, resource).txn(pb::TxnRequest { success, ..Default::default() }).await;
         let revision = response.expect("objects are created").into_inner().header.expect("a header").revision;
         numbers.for_each(|number| self.versions[resource as usize][number as usize].store(revision, Relaxed));
@@ -94,18 +95,20 @@ impl ApiServers {
         KvClient::new(channel).max_decoding_message_size(usize::MAX)
     }
 
-    fn put(&self, resource: Resource, number: u64) -> pb::RequestOp {
-        let (key, value) = (resource.key(number), self.filler.slice(..resource.value_bytes(number)));
+    /// Returns the key too.
+    fn put(&self, resource: Resource, number: u64, turn: u64) -> (Bytes, pb::RequestOp) {
+        let (key, value) = resource.object(number, turn, self.values);
         let lease = if resource == Resource::Event { self.lease.load(Relaxed) } else { 0 };
-        let put = pb::PutRequest { key, value, lease, ..Default::default() };
-        pb::RequestOp { request: Some(pb::request_op::Request::RequestPut(put)) }
+        let put = pb::PutRequest { key: key.clone(), value, lease, ..Default::default() };
+        (key, pb::RequestOp { request: Some(pb::request_op::Request::RequestPut(put)) })
     }
 
     /// Writes an object if it has not changed, and reads it otherwise. Events are always new.
     async fn swap(&self, turn: u64, resource: Resource, number: u64) -> Result<(), Status> {
         let version = self.versions.get(resource as usize).map(|versions| &versions[number as usize]);
-        let (key, known) = (resource.key(number), version.map_or(0, |version| version.load(Relaxed)));
-        let request = calls::swap(key, known, self.put(resource, number), version.is_some());
+        let known = version.map_or(0, |version| version.load(Relaxed));
+        let (key, put) = self.put(resource, number, turn + 1);
+        let request = calls::swap(key, known, put, version.is_some());
         let mut response = self.kv(turn, resource).txn(request).await?.into_inner();
         let revision = match response.responses.pop().and_then(|op| op.response) {
             Some(pb::response_op::Response::ResponseRange(found)) => found.kvs[0].mod_revision,
@@ -160,7 +163,7 @@ impl Requests for ApiServers {
             kind @ 0..4 => self.swap(number, Resource::NodeLease, (number / 10 * 4 + kind) % NODES).await,
             4..7 => self.swap(number, Resource::Pod, pod).await,
             7 => self.swap(number, Resource::Event, number / 10).await,
-            _ => self.kv(number, Resource::Pod).range(get(Resource::Pod.key(pod))).await.map(drop),
+            _ => self.kv(number, Resource::Pod).range(get(pod::key(pod).into())).await.map(drop),
         }
     }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::offer::{Requests, offer};
 use crate::figure::figure;
+use crate::load::Outcome;
 
 pub const FIRST_RATE: u64 = 250;
 /// Each has twice the rate of the one before.
@@ -22,17 +23,22 @@ pub async fn measure(
     let mut is_overloaded = false;
     for rate in (0..STEPS).map(|doublings| first_rate.unwrap_or(FIRST_RATE) << doublings) {
         let count = rate * step.as_secs();
-        let mut outcome = offer(requests, next..next + count, rate, || is_overloaded).await;
+        let outcome = offer(requests, next..next + count, rate, || is_overloaded).await;
         next += count;
         failed += outcome.errors;
-        outcome.latencies.resize(count as usize, FAILED.as_micros() as u32);
-        outcome.latencies.sort_unstable();
-        is_overloaded = outcome.percentile_ms(0.5) >= 1000.0;
-        let row = format!("{} requests per second", with_commas(rate));
-        figure(&format!("{row}; median, ms"), outcome.percentile_ms(0.5));
-        figure(&format!("{row}; p99, ms"), outcome.percentile_ms(0.99));
+        is_overloaded = report("", rate, count, outcome) >= 1000.0;
     }
     failed
+}
+
+/// Reports a row for `count` requests, whose name begins with `prefix`. Returns their median in milliseconds.
+pub fn report(prefix: &str, rate: u64, count: u64, mut outcome: Outcome) -> f64 {
+    outcome.latencies.resize(count as usize, FAILED.as_micros() as u32);
+    outcome.latencies.sort_unstable();
+    let row = format!("{prefix}{} requests per second", with_commas(rate));
+    figure(&format!("{row}; median, ms"), outcome.percentile_ms(0.5));
+    figure(&format!("{row}; p99, ms"), outcome.percentile_ms(0.99));
+    outcome.percentile_ms(0.5)
 }
 
 fn with_commas(number: u64) -> String {

@@ -11,6 +11,7 @@ use etched_proto::etcdserverpb as pb;
 use futures_util::future::join;
 
 use super::apiserver::{ApiServers, COMPACTION_INTERVAL};
+use super::objects::Values;
 use super::offer::offer;
 use super::{Options, Run, SOAK_RATE};
 use crate::figure::figure;
@@ -23,7 +24,7 @@ use crate::servers::{Cluster, Product};
 const MAX_SECONDS: u64 = 600;
 
 pub async fn run(options: &Options, product: &Product) {
-    let mut run = Run::start(options, product, options.megabytes.unwrap_or(1000)).await;
+    let mut run = Run::start(options, product, options.megabytes.unwrap_or(1000), Values::Realistic).await;
     let background = run.servers.run_background();
     let rate = options.rate.unwrap_or(SOAK_RATE);
     run.offer(rate, 2 * COMPACTION_INTERVAL).await;

@@ -1,8 +1,8 @@
 //! The load of a Kubernetes cluster: latency against rate, and a server's resources in a long run.
 //!
-//! The mix is 40% node heartbeats, 30% updates of 1–20 kB pods and 10% event creations with leases, all by
+//! The mix is 40% node heartbeats, 30% updates of pods and 10% event creations with leases, all by
 //! compare-and-swap, plus 20% pod reads. One request in 1,000 lists the next page of 500 pods. Each resource has a prefix
-//! watch with `prev_kv`, and the store is compacted every 10 s.
+//! watch with `prev_kv`, and the store is compacted every 10 s. The objects come from `benches/shared/generator/`.
 
 mod apiserver;
 pub mod calls;
@@ -15,13 +15,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use apiserver::{ApiServers, COMPACTION_INTERVAL};
+use objects::Values;
 use offer::offer;
 
 use super::Options;
 use super::figure::figure;
+use super::generator::workload::TYPICAL;
 use super::resources::{descriptors, disk_bytes};
 use super::servers::{Cluster, Product};
 
+const INCOMPRESSIBLE_RATE: u64 = 2000;
 const SOAK_RATE: u64 = 500;
 const SOAK_SAMPLE: Duration = Duration::from_secs(60);
 
@@ -35,11 +38,23 @@ struct Run {
 
 /// Measures the latency at a series of rates.
 pub async fn run(options: &Options, product: &Product) {
-    let mut run = Run::start(options, product, options.megabytes.unwrap_or(400)).await;
+    let mut run = Run::start(options, product, options.megabytes.unwrap_or(400), Values::Realistic).await;
     let _background = run.servers.run_background();
     // The first compaction goes through all the data.
     run.offer(options.rate.unwrap_or(curve::FIRST_RATE), 2 * COMPACTION_INTERVAL).await;
     curve::measure(&*run.servers, run.requests, options.rate, COMPACTION_INTERVAL).await;
+}
+
+/// Measures the latency at one rate, with values that do not compress.
+pub async fn incompressible(options: &Options, product: &Product) {
+    let mut run =
+        Run::start(options, product, options.megabytes.unwrap_or(400), Values::Incompressible).await;
+    let _background = run.servers.run_background();
+    run.offer(curve::FIRST_RATE, 2 * COMPACTION_INTERVAL).await;
+    let rate = options.rate.unwrap_or(INCOMPRESSIBLE_RATE);
+    let numbers = run.requests..run.requests + rate * COMPACTION_INTERVAL.as_secs();
+    let outcome = offer(&*run.servers, numbers.clone(), rate, || false).await;
+    curve::report("Incompressible values, ", rate, numbers.end - numbers.start, outcome);
 }
 
 /// Offers one rate for a long time, and prints the largest use of resources among the members each minute.
@@ -47,7 +62,7 @@ pub async fn soak(options: &Options, product: &Product) {
     println!(
         "| minute | p99 ms | failed | resident MiB | disk MiB | descriptors |\n|---|---|---|---|---|---|"
     );
-    let mut run = Run::start(options, product, options.megabytes.unwrap_or(400)).await;
+    let mut run = Run::start(options, product, options.megabytes.unwrap_or(400), Values::Realistic).await;
     let _background = run.servers.run_background();
     for minute in 1..=options.minutes {
         let outcome = run.offer(options.rate.unwrap_or(SOAK_RATE), SOAK_SAMPLE).await;
@@ -67,9 +82,10 @@ pub async fn soak(options: &Options, product: &Product) {
 }
 
 impl Run {
-    async fn start(options: &Options, product: &Product, megabytes: u64) -> Run {
+    async fn start(options: &Options, product: &Product, megabytes: u64, values: Values) -> Run {
         let cluster = Cluster::start(product, options.nodes.unwrap_or(1), &options.dir).await;
-        let servers = ApiServers::start(&cluster, objects::pods_in(megabytes)).await;
+        let servers =
+            ApiServers::start(&cluster, objects::pods_in(megabytes * 1_000_000, TYPICAL), values).await;
         cluster.ready().await;
         Run { cluster, servers, requests: 0 }
     }

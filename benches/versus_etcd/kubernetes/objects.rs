@@ -2,13 +2,14 @@
 
 use bytes::Bytes;
 
-use crate::load::scatter;
+use crate::generator::pod::{self, Pod, READY};
+use crate::generator::random::Random;
+use crate::generator::workload::{Shape, TYPICAL};
+use crate::generator::{lease, lease_key};
 
-/// Number of nodes, the most that Kubernetes supports.
-pub const NODES: u64 = 5000;
-const NAMESPACES: u64 = 100;
-const LEAST_POD_BYTES: f64 = 1000.0;
-const MOST_POD_BYTES: usize = 20_000;
+const EVENTS_PER_POD: u64 = 6;
+/// Pods from which the mean size is estimated.
+const SAMPLE_PODS: u64 = 20_000;
 
 /// A kind of objects. An API server has a connection and a watch for each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,6 +18,13 @@ pub enum Resource {
     /// The heartbeat of a node.
     NodeLease,
     Event,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Values {
+    Realistic,
+    /// Random bytes of the same length, as with encryption at rest.
+    Incompressible,
 }
 
 impl Resource {
@@ -35,35 +43,28 @@ impl Resource {
         }
     }
 
-    /// The key of object `number`.
-    pub fn key(self, number: u64) -> Bytes {
-        let (folder, namespace) = (self.folder(), number % NAMESPACES);
-        format!("{folder}/namespace-{namespace:03}/object-{:010x}-{number}", scatter(number)).into()
-    }
-
-    /// The size of object `number`. Pods have 1 to 20 kB, evenly on a logarithmic scale.
-    pub fn value_bytes(self, number: u64) -> usize {
-        let ratio = MOST_POD_BYTES as f64 / LEAST_POD_BYTES;
-        match self {
-            Resource::Pod => {
-                (LEAST_POD_BYTES * ratio.powf((scatter(number) % 1000) as f64 / 1000.0)) as usize
-            }
-            Resource::NodeLease => 500,
-            Resource::Event => 700,
-        }
+    /// The key and a value of object `number`. Each `version` has another value, but events have only one.
+    pub fn object(self, number: u64, version: u64, values: Values) -> (Bytes, Bytes) {
+        let (key, value) = match self {
+            Resource::Pod => (pod::key(number), ready_pod(number, version, TYPICAL)),
+            Resource::NodeLease => (lease_key(number), lease(number, version)),
+            Resource::Event => Pod::new(number / EVENTS_PER_POD, TYPICAL).event(number % EVENTS_PER_POD),
+        };
+        let value = match values {
+            Values::Realistic => value,
+            Values::Incompressible => Random::new(&key, version).bytes(value.len()),
+        };
+        (key.into(), value.into())
     }
 }
 
-/// Bytes from which all values are cut.
-pub fn filler() -> Bytes {
-    (0..MOST_POD_BYTES as u64).map(|at| scatter(at) as u8).collect()
+/// A pod whose containers have restarted `version` times.
+pub fn ready_pod(number: u64, version: u64, shape: Shape) -> Vec<u8> {
+    Pod::new(number, shape).value(READY + version)
 }
 
-/// The number of pods whose values have `megabytes` together.
-pub fn pods_in(megabytes: u64) -> u64 {
-    let totals = (0..).scan(0, |total, pod| {
-        *total += Resource::Pod.value_bytes(pod) as u64;
-        Some(*total)
-    });
-    totals.take_while(|total| *total <= megabytes * 1_000_000).count() as u64
+/// The number of pods whose values have about `bytes` together.
+pub fn pods_in(bytes: u64, shape: Shape) -> u64 {
+    let sample: usize = (0..SAMPLE_PODS).map(|number| ready_pod(number, 0, shape).len()).sum();
+    bytes * SAMPLE_PODS / sample as u64
 }
