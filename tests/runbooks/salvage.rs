@@ -180,7 +180,7 @@ fn a_write_that_depends_on_lost_history_is_named() {
     let mut site = two_blocks("lost history");
     site.start(0, &[]);
     site.call(0, "kv/deleterange", &json!({ "key": "AA==", "range_end": "AA==" }));
-    put(&site, "stays", "newer");
+    put(&site, "stays", &large("newer"));
     let [key, written] = ["key", "written"].map(|text| BASE64_STANDARD.encode(text));
     let old = site.call(0, "kv/put", &json!({ "key": key }))["header"]["revision"].clone();
     put(&site, "key", "kept");

@@ -131,8 +131,9 @@ fn defragment_gives_disk_space_back() {
         let small_segments = |config: &mut NodeConfig| config.segment_bytes = 1 << 20;
         let member = Member::with("defragment", 1, small_segments, ServerOptions::default()).await;
         let (mut kv, mut maintenance) = (member.kv().await, MaintenanceClient::new(member.channel().await));
+        let value = bytes::Bytes::from(etched_testkit::noise(0, 500_000));
         for _ in 0..40 {
-            kv.put(put("a", &"x".repeat(500_000))).await.expect("a put");
+            kv.put(pb::PutRequest { value: value.clone(), ..put("a", "") }).await.expect("a put");
         }
         maintenance.defragment(pb::DefragmentRequest {}).await.expect("a checkpoint");
         let before = bytes(&member.data_dir);

@@ -18,8 +18,13 @@ struct Store {
     cluster: Cluster,
 }
 
-fn value(round: usize) -> String {
-    format!("{round:010}").repeat(VALUE_BYTES / 10)
+/// It does not compress, so that it takes its length on the disk.
+fn value(round: usize) -> Vec<u8> {
+    etched_testkit::noise(round as u64, VALUE_BYTES)
+}
+
+fn put_value(key: &str, round: usize) -> PutRequest {
+    PutRequest { value: value(round).into(), ..put(key, "") }
 }
 
 impl Store {
@@ -39,7 +44,7 @@ impl Store {
 
     async fn overwrite(&self, keys: impl Iterator<Item = usize>, round: usize) {
         for key in keys {
-            self.node.put(put(&format!("k{key}"), &value(round)), NONE).await.expect("a put");
+            self.node.put(put_value(&format!("k{key}"), round), NONE).await.expect("a put");
         }
         self.compact().await;
         self.node.inner.consensus.defragment().await.expect("space");
@@ -89,7 +94,7 @@ async fn assert_compacted(session: &mut WatchSession<TestRuntime>) {
 fn a_stray_record_keeps_neither_its_table_nor_its_value() {
     block_on(async {
         let store = Store::new("stray").await;
-        store.node.put(put("k0", &value(9)), NONE).await.expect("a put that is never saved");
+        store.node.put(put_value("k0", 9), NONE).await.expect("a put that is never saved");
         let stray: Vec<KeyValue> = store.node.view().records().collect();
         store.rewrite(1..2).await;
         assert_eq!(store.copies().await, 1);
@@ -101,13 +106,13 @@ fn a_stray_record_keeps_neither_its_table_nor_its_value() {
 fn a_view_keeps_its_own_data_and_nothing_later() {
     block_on(async {
         let store = Store::new("held-view").await;
-        store.node.put(put("k0", &value(0)), NONE).await.expect("a put that is never saved");
+        store.node.put(put_value("k0", 0), NONE).await.expect("a put that is never saved");
         let view = store.node.view();
         store.compact().await;
         store.rewrite(1..8).await;
         assert_eq!(store.copies().await, 2);
         assert_eq!(store.node.inner.consensus.values().garbage().held_table_bytes() / STORE_BYTES, 1);
-        assert!(store.read(view.records()).await == Ok(vec![value(0).into_bytes(); KEYS + 1]));
+        assert!(store.read(view.records()).await == Ok(vec![value(0); KEYS + 1]));
         drop(view);
         assert_eq!(store.copies().await, 1);
     });
@@ -121,7 +126,7 @@ fn a_view_outlasts_many_rewrites_of_its_tables() {
         for round in 0..8 {
             store.overwrite((round..KEYS).step_by(8), 1).await;
         }
-        assert!(store.read(view.records()).await == Ok(vec![value(0).into_bytes(); KEYS]));
+        assert!(store.read(view.records()).await == Ok(vec![value(0); KEYS]));
     });
 }
 
@@ -136,7 +141,7 @@ fn holds_give_way_before_the_disk_is_full() {
         assert_eq!((store.copies().await, store.node.view().alarms().iter().count()), (1, 0));
         assert_eq!(store.read(view.records()).await.err(), Some(Error::Timeout));
         assert_compacted(&mut session).await;
-        assert_eq!(get(&store.node, "k7").await, Some(value(1).into_bytes()));
+        assert_eq!(get(&store.node, "k7").await, Some(value(1)));
     });
 }
 
@@ -150,7 +155,7 @@ fn the_oldest_holds_end_at_the_limit() {
             assert!(store.copies().await <= 3);
         }
         assert_eq!(store.read(views[0].records()).await.err(), Some(Error::Timeout));
-        assert!(store.read(views[6].records()).await == Ok(vec![value(6).into_bytes(); KEYS]));
+        assert!(store.read(views[6].records()).await == Ok(vec![value(6); KEYS]));
     });
 }
 
@@ -163,7 +168,7 @@ fn a_slow_watcher_gets_its_compacted_events_and_a_stalled_one_is_canceled() {
         TestRuntime::sleep(Duration::from_secs(30)).await;
         let outputs = slow.next(1).await.expect("an event");
         let [WatchOutput::Events { events, .. }] = &outputs[..] else { panic!("{outputs:?}") };
-        assert!(events.as_slice()[0].previous().is_some_and(|it| it.value() == value(0).as_bytes()));
+        assert!(events.as_slice()[0].previous().is_some_and(|it| it.value() == value(0)));
         drop(outputs);
         TestRuntime::sleep(Duration::from_secs(35)).await;
         let files = std::fs::read_dir(store.cluster.root.join("n0/checkpoint")).expect("a folder");
@@ -180,7 +185,7 @@ fn an_embedder_can_keep_a_response() {
         let request = PutRequest { prev_kv: true, ..put("k7", "small") };
         let (response, _) = store.node.put(request, NONE).await.expect("a put");
         store.rewrite(1..3).await;
-        assert!(response.prev_kv.is_some_and(|it| it.value() == value(0).as_bytes()));
+        assert!(response.prev_kv.is_some_and(|it| it.value() == value(0)));
     });
 }
 
@@ -189,7 +194,7 @@ fn many_tables_need_few_descriptors() {
     block_on(async {
         let store = Store::new("descriptors").await;
         store.overwrite(KEYS..5 * KEYS, 0).await;
-        assert!(store.read(store.node.view().records()).await == Ok(vec![value(0).into_bytes(); 5 * KEYS]));
+        assert!(store.read(store.node.view().records()).await == Ok(vec![value(0); 5 * KEYS]));
         // Only Linux lists them.
         let Ok(descriptors) = std::fs::read_dir("/proc/self/fd") else { return };
         let open = descriptors.flatten().filter_map(|it| std::fs::read_link(it.path()).ok());

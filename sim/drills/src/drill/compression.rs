@@ -9,7 +9,7 @@ use tonic::Code;
 use super::alarms::{clear, compact};
 use super::examiner::*;
 use super::tables::{all_keys, defragment, empty_cache, table_bytes};
-use crate::readable::ZSTD_MAGIC;
+use crate::readable::frames;
 
 const VALUE_BYTES: usize = 6000;
 
@@ -26,13 +26,18 @@ async fn write_texts(it: &mut Examiner, numbers: impl Iterator<Item = usize>) ->
     Ok(())
 }
 
-/// Flips a bit in the first pack of each table.
-fn rot_packs(it: &Examiner) -> Checked {
-    let disk = it.run.world.disk(it.member());
-    let has_pack = |path: &String| disk.synced_image(path).is_some_and(|it| it.starts_with(&ZSTD_MAGIC));
-    let tables: Vec<String> = disk.tables().into_iter().filter(has_pack).collect();
-    tables.iter().for_each(|path| _ = disk.rot(path, 12, 1));
-    it.expect("whether a table begins with a pack", !tables.is_empty(), true)
+/// Flips a bit in each pack with the value of `key`.
+fn rot_pack(it: &Examiner, key: &str) -> Checked {
+    let (disk, value) = (it.run.world.disk(it.member()), text(key, VALUE_BYTES).value);
+    let mut packs = 0;
+    for path in disk.tables() {
+        let image = disk.synced_image(&path).unwrap_or_default();
+        for (at, _) in frames(&image).filter(|(_, content)| memchr::memmem::find(content, &value).is_some()) {
+            disk.rot(&path, at as u64 + 12, 1);
+            packs += 1;
+        }
+    }
+    it.expect_in("the packs with a value", packs, 1..)
 }
 
 /// A member that has missed them receives and stores a fraction of their size, also after a compaction has hit their packs.
@@ -68,7 +73,7 @@ pub async fn corrupt_packs(it: &mut Examiner) -> Checked {
     write_texts(it, 0..30).await?;
     for is_read in [true, false] {
         empty_cache(it).await?;
-        rot_packs(it)?;
+        rot_pack(it, "key7")?;
         if is_read {
             it.call("a range", Request::Range(all_keys()), "").await?;
         }
@@ -83,7 +88,7 @@ pub async fn corrupt_packs(it: &mut Examiner) -> Checked {
     }
     for node in it.run.members.clone() {
         it.use_member(node);
-        rot_packs(it)?;
+        rot_pack(it, "key0")?;
     }
     write_texts(it, 1..2).await?;
     for _ in 0..2 {

@@ -46,20 +46,15 @@ fn in_packs(records: &[KeyValue]) -> Vec<KeyValue> {
     snapshot::decode_rows(&chunks_of(records)).expect("one intact chunk").0
 }
 
+/// Other versions of zstd may write other bytes, so this only reads.
 #[test]
 fn golden() {
+    let hex = "45746368010018008a00000055e051c228b52ffd60b0036d0000180808070200544025a654000b0000000008000117fbb004fc3cbd\
+               6cc50200fb5802000004000002000000016202fb5802fcf987b79afdcd1be6d81a5e0645fd29a5e93a81e8e41906000002000000\
+               05736d616c6c00017608000002000000016102fb5802fca0f66afafd5e8c99d456b261aafd5ff1160a1205b86e6f000000";
+    let stored = data_encoding::HEXLOWER.decode(hex.as_bytes()).expect("hexadecimal");
     let records = [record(2, "b", &[7; 600]), record(3, "small", b"v"), record(4, "a", &[8; 600])];
-    let hex = "GOLDEN";
-    let stored = data_encoding_of(hex);
-    assert_eq!(snapshot::rows_in(&stored), Ok(records.to_vec()), "{}", hex_of(&chunks_of(&records)));
-}
-
-fn hex_of(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-fn data_encoding_of(hex: &str) -> Vec<u8> {
-    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap_or(0)).collect()
+    assert_eq!(snapshot::rows_in(&stored), Ok(records.to_vec()));
 }
 
 #[test]
