@@ -9,6 +9,7 @@ use sim_workloads::clients::monitor::Probe;
 use sim_world::DiskFaults;
 
 use super::examiner::*;
+use super::tables::filled;
 
 const VERIFIED_AGE: &str = "etched_backup_verified_age_seconds";
 
@@ -70,7 +71,7 @@ async fn fill_disk_to(it: &mut Examiner, value_bytes: usize, max_capacity_bytes:
     it.use_member(leader);
     let applied = |it: &Examiner, node| it.run.moment(node).process.applied;
     for _ in 0..400 {
-        it.call("a put", Request::Put(put("x", value_bytes)), "").await?;
+        it.call("a put", Request::Put(filled("x", 0, value_bytes)), "").await?;
         if applied(it, node) + 10 < applied(it, leader) {
             break;
         }
