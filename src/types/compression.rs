@@ -4,8 +4,14 @@ use std::io;
 
 /// The most that is compressed in one piece, and so the most that a file or a peer can make a decompression allocate.
 pub(crate) const MAX_PLAIN_BYTES: usize = 8 << 20;
-/// On Kubernetes' data, level 3 saves another 3 % and takes 1.5 times as long.
-const LEVEL: i32 = 1;
+
+/// A level of zstd. On Kubernetes' data the higher one takes up to 1.5 times as long. It saves only 3 % of a pack, but up
+/// to 15 % of a piece of the log, whose repetitions lie further apart.
+#[derive(Clone, Copy)]
+pub(crate) enum Effort {
+    Fast = 1,
+    Thorough = 3,
+}
 
 /// Compressed bytes that are not what they should be.
 #[derive(Debug, thiserror::Error)]
@@ -37,9 +43,10 @@ pub(crate) fn is_compressible(bytes: &[u8]) -> bool {
     bytes.len() <= MAX_PLAIN_BYTES && !RANDOM.contains(&seen.iter().map(|bits| bits.count_ones()).sum())
 }
 
-pub(crate) fn compress(plain: &[u8]) -> Vec<u8> {
+pub(crate) fn compress(plain: &[u8], effort: Effort) -> Vec<u8> {
     assert!(plain.len() <= MAX_PLAIN_BYTES, "all that is compressed can be decompressed");
-    zstd::bulk::compress(plain, LEVEL).expect("the level is valid, and the output has room for any input")
+    zstd::bulk::compress(plain, effort as i32)
+        .expect("the level is valid, and the output has room for any input")
 }
 
 /// Errors: also if the result would not have exactly `plain_bytes`, or those exceed [`MAX_PLAIN_BYTES`].
@@ -76,12 +83,12 @@ mod tests {
 
     #[test]
     fn decompression_yields_the_claimed_length_or_nothing() {
-        let stored = compress(&[7; 1000]);
+        let stored = compress(&[7; 1000], Effort::Fast);
         assert_eq!(decompress(&stored, 1000).expect("intact"), [7; 1000]);
         for claimed in [0, 999, 1001, usize::MAX] {
             assert!(decompress(&stored, claimed).is_err(), "{claimed}");
         }
-        let bomb = zstd::bulk::compress(&vec![0; MAX_PLAIN_BYTES + 1], LEVEL).expect("it compresses");
+        let bomb = zstd::bulk::compress(&vec![0; MAX_PLAIN_BYTES + 1], 1).expect("it compresses");
         assert!(decompress(&bomb, MAX_PLAIN_BYTES + 1).is_err());
     }
 }

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 
 use super::CodecError;
 use crate::state::View;
-use crate::types::compression::{compress, decompress, is_compressible};
+use crate::types::compression::{Effort, compress, decompress, is_compressible};
 use crate::types::limits::COMPRESSION_LEVEL;
 
 /// How tables, snapshots and backups are written.
@@ -29,8 +29,9 @@ impl Encoding {
     }
 }
 
-pub(super) fn encode_into(buffer: &mut Vec<u8>, plain: &[u8]) {
-    let stored = is_compressible(plain).then(|| compress(plain)).filter(|stored| stored.len() < plain.len());
+pub(super) fn encode_into(buffer: &mut Vec<u8>, plain: &[u8], effort: Effort) {
+    let stored =
+        is_compressible(plain).then(|| compress(plain, effort)).filter(|stored| stored.len() < plain.len());
     let length = stored.as_ref().map_or(0, |_| plain.len() as u32);
     buffer.extend_from_slice(&length.to_le_bytes());
     buffer.extend_from_slice(stored.as_deref().unwrap_or(plain));

@@ -4,7 +4,7 @@ use super::index::{Location, Packs};
 use super::whole_packs::WholePacks;
 use crate::store::codec::compressed::{self, Encoding};
 use crate::store::codec::table::encode_entry;
-use crate::types::compression::{compress, is_compressible};
+use crate::types::compression::{Effort, compress, is_compressible};
 use crate::types::{KeyValue, PackSummary, Value};
 
 /// A pack is full at this size. A get decompresses a whole one, while twice the size would save only a fifth.
@@ -141,7 +141,7 @@ impl BlockBuilder {
         if plain.is_empty() {
             return;
         }
-        let stored = compress(plain);
+        let stored = compress(plain, Effort::Fast);
         self.packs.summaries.push(PackSummary {
             stored_bytes: stored.len() as u32,
             plain_bytes: plain.len() as u32,
@@ -164,7 +164,7 @@ impl BlockBuilder {
             Encoding::Compressed => {
                 let mut plain = self.packs.encode_head(self.large.iter().map(|(_, location)| *location));
                 plain.extend_from_slice(&self.entries);
-                compressed::encode_into(output, &plain);
+                compressed::encode_into(output, &plain, Effort::Fast);
                 plain.len()
             }
         };

@@ -126,7 +126,8 @@ impl<'a> Index<'a> {
             let location = if entry.is_packed {
                 let fits = |(pack, offset): &&(u32, u32)| {
                     let pack = self.packs.summaries.get(*pack as usize);
-                    pack.is_some_and(|pack| u64::from(*offset) + length <= pack.plain_bytes.into())
+                    length > 0
+                        && pack.is_some_and(|pack| u64::from(*offset) + length <= pack.plain_bytes.into())
                 };
                 places.next().filter(fits).map(|&(pack, offset)| Location::Packed { pack, offset })
             } else {

@@ -7,6 +7,7 @@ use super::*;
 use crate::store::codec::block_chunk::{self, Packing};
 use crate::store::codec::frame::{self, Kind};
 use crate::store::codec::{Encoding, compressed, encoded, snapshot, table};
+use crate::types::compression::{Effort, MAX_PLAIN_BYTES, compress};
 use crate::types::{KeyValue, KeyValueFields, Reads};
 
 fn record(revision: i64, key: &str, value: &[u8]) -> KeyValue {
@@ -59,7 +60,7 @@ fn golden() {
 
 #[test]
 fn values_of_every_kind_come_back() {
-    let (huge, mut records) = (crate::types::compression::MAX_PLAIN_BYTES + 1, versions(100));
+    let (huge, mut records) = (MAX_PLAIN_BYTES + 1, versions(100));
     let values = [vec![], vec![1; 511], random(1, 3000), vec![2; 200_000], vec![3; huge], random(2, 512)];
     records.extend((200..).zip(values).map(|(revision, value)| record(revision, "key-7", &value)));
     assert_eq!(snapshot::rows_in(&chunks_of(&records)), Ok(records));
@@ -106,13 +107,13 @@ fn a_changed_pack_is_refused_although_its_chunk_is_intact() {
 
 /// The error for a block whose `packs` each claim a plain length, and have values of 600 bytes at these `places`.
 fn refusal(packs: &[u32], places: &[(u32, u32)]) -> String {
-    let pack = crate::types::compression::compress(&[7; 600]);
+    let pack = compress(&[7; 600], Effort::Fast);
     let listed: Vec<_> =
         packs.iter().map(|plain| (pack.len() as u32, *plain, crc32c::crc32c(&pack))).collect();
     let mut plain = encoded(&((9_i64, 0_u32), listed, places));
     places.iter().for_each(|_| table::encode_entry(&record(9, "key", &[7; 600]), true, &mut plain));
     let (mut payload, mut index) = (pack.repeat(packs.len()), Vec::new());
-    compressed::encode_into(&mut index, &plain);
+    compressed::encode_into(&mut index, &plain, Effort::Fast);
     payload.extend([&index[..], &(index.len() as u32).to_le_bytes()].concat());
     let decoded = snapshot::rows_in(&frame::encode(Kind::SnapshotBlock, &payload));
     decoded.map_or_else(|error| error.to_string(), |_| String::new())

@@ -10,6 +10,7 @@ use crate::store::codec::frame::{self, Kind};
 use crate::store::codec::mirror::Mirror;
 use crate::store::codec::wire_types::PositionV1;
 use crate::store::codec::{CodecError, compressed, decode_exact, encode_into};
+use crate::types::compression::Effort;
 use crate::types::{Digest, LogEntry, LogPosition};
 
 const SUBJECT: &str = "piece of the backup's log";
@@ -74,7 +75,7 @@ pub fn encode(piece: &LogPiece) -> Vec<u8> {
 /// The compressed form of an [encoded](encode) piece.
 pub fn compress(encoded: &[u8]) -> Vec<u8> {
     let mut buffer = frame::begin(Kind::CompressedLog);
-    compressed::encode_into(&mut buffer, &encoded[frame::HEAD_BYTES..]);
+    compressed::encode_into(&mut buffer, &encoded[frame::HEAD_BYTES..], Effort::Thorough);
     frame::finish(buffer)
 }
 
