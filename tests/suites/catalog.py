@@ -54,6 +54,7 @@ ARM64 = cross("aarch64-unknown-linux-musl") | apt("qemu-aarch64-static", "qemu-u
 WINDOWS = cross("x86_64-pc-windows-gnu") | apt("wine", "wine", "wine64")
 RELEASE_FILES: Needs = {"root on x86-64 Debian": needs.namespaces, **cross("x86_64-unknown-linux-musl"), **ARM64}
 RELEASE_FILES |= GO | KUBERNETES | {"podman and Compose": needs.containers, "llvm-profdata": needs.llvm_profdata}
+RELEASE_FILES |= cross("aarch64-unknown-linux-gnu") | apt("/usr/aarch64-linux-gnu/lib/ld-linux-aarch64.so.1", "libc6-arm64-cross")
 
 SUITES = [
     Suite("page", 20, ["env SIMULATOR={sim} PICTURE={target}/page/failure.png tests/page/run"], {"a browser": needs.browser}),
