@@ -5,7 +5,6 @@
 //!
 //! `repository/` has links to all files that the simulator uses from outside its directory. `cargo package` follows them.
 
-use std::hash::{DefaultHasher, Hasher};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -47,10 +46,11 @@ fn main() -> io::Result<()> {
         sources.append(&mut files);
     }
     read_all(&scenarios_path, "scenarios", &["toml", "json"], &mut scenarios)?;
-    let mut hasher = DefaultHasher::new();
-    sources.iter().for_each(|(_, text)| hasher.write(text.as_bytes()));
+    // FNV-1a. The standard library's hash may change with the compiler.
+    let add = |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+    let source_hash = sources.iter().flat_map(|(_, text)| text.bytes()).fold(0xcbf2_9ce4_8422_2325, add);
 
-    let (commit, source_hash) = (git::describe(&root), hasher.finish());
+    let commit = git::describe(&root);
     let (marks, sites) = (labels(&sources, "sometimes!("), labels(&sources, "buggify!("));
     let code = format!(
         "BuildInfo {{ checkout: {root:?}, target: {target:?}, commit: {commit:?}, source_hash: {source_hash}, \

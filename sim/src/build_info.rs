@@ -57,23 +57,56 @@ pub fn shell_word(word: impl fmt::Display) -> String {
 /// Identifies a build. A seed is the same run only in builds of the same code.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Build {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
     /// `unknown` if there was no git.
     pub commit: String,
     /// Covers the code and the locked dependencies, committed or not.
     pub source_hash: String,
 }
 
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+const UNKNOWN: &str = "unknown";
+
+fn source_hash() -> String {
+    format!("{:016x}", get().source_hash)
+}
+
+/// This build in one word, for `--build`.
+pub fn label() -> String {
+    format!("{VERSION}+{}", source_hash())
+}
+
 impl Build {
     pub fn current() -> Build {
         // Cargo has just found the binary up to date, so it also stands for commits made since the build.
         let newest = checkout().filter(|_| is_run_by_cargo()).and_then(git::describe);
-        let commit = newest.unwrap_or_else(|| get().commit.unwrap_or("unknown").to_owned());
-        Build { commit, source_hash: format!("{:016x}", get().source_hash) }
+        let commit = newest.unwrap_or_else(|| get().commit.unwrap_or(UNKNOWN).to_owned());
+        Build { version: Some(VERSION.to_owned()), commit, source_hash: source_hash() }
+    }
+
+    /// The build that has this [`label`].
+    pub fn parse(text: &str) -> Result<Build, String> {
+        let parts = text
+            .split_once('+')
+            .filter(|(_, hash)| hash.len() == 16 && u64::from_str_radix(hash, 16).is_ok());
+        let (version, hash) = parts
+            .ok_or_else(|| format!("copy it from the report of the failure; this build is {}", label()))?;
+        Ok(Build {
+            version: Some(version.to_owned()),
+            commit: UNKNOWN.to_owned(),
+            source_hash: hash.to_lowercase(),
+        })
+    }
+
+    pub fn has_this_code(&self) -> bool {
+        self.source_hash == source_hash()
     }
 }
 
 impl fmt::Display for Build {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.version.iter().try_for_each(|version| write!(f, "version {version}, "))?;
         write!(f, "commit {} (source hash {})", self.commit, self.source_hash)
     }
 }

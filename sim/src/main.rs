@@ -4,9 +4,8 @@ use std::process::ExitCode;
 
 use sim_world::Accounting;
 
-/// The allocator of the product. No run depends on memory addresses.
 #[global_allocator]
-static ALLOCATOR: Accounting<mimalloc::MiMalloc> = Accounting(mimalloc::MiMalloc);
+static ALLOCATOR: Accounting = Accounting;
 
 fn main() -> ExitCode {
     etched_sim::cli::main()

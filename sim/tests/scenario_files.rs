@@ -46,7 +46,7 @@ fn a_failure_needs_only_its_folder_and_knows_its_build() {
         "etched-sim describe raft:crash-recovery",
         "total: 2 seeds, 1 failed",
     ];
-    sim.expect("run small.toml bug.toml --fail-fast --mutant rename-trusted", 10, &told);
+    let reported = sim.expect("run small.toml bug.toml --fail-fast --mutant rename-trusted", 10, &told);
     sim.expect("shrink bug.toml --mutant rename-trusted", 0, &["2 steps -> 1", "line 9:"]);
 
     fs::remove_file(sim.0.join("bug.toml")).expect("removed");
@@ -56,7 +56,16 @@ fn a_failure_needs_only_its_folder_and_knows_its_build() {
     sim.expect("replay moved --no-mutant", 0, &["seed 0 passed"]);
     let plan = fs::read_to_string(sim.0.join("moved/shrunk.json")).expect("written");
     sim.write("older.json", &plan.replace("\"source_hash\": \"", "\"source_hash\": \"0"));
-    sim.expect("replay older.json --mutant rename-trusted", 10, &["another build", "recorded: commit "]);
+    sim.expect("replay older.json --mutant rename-trusted", 10, &["another build", "recorded: version "]);
+    let other = "replay 0 small.toml --build 0.1.4+0123456789abcdef";
+    sim.expect(
+        other,
+        0,
+        &["another build", "recorded: version 0.1.4", "seed 0 passed", "not the run that was reported"],
+    );
+    let own = reported.split_whitespace().skip_while(|word| *word != "--build").nth(1).expect("a build");
+    assert!(!sim.expect(&format!("replay 0 small.toml --build {own}"), 0, &[]).contains("another build"));
+    sim.expect("replay 0 small.toml --build 0.1.4", 2, &[own]);
 
     sim.expect("promote moved/plan.json", 2, &["in a checkout"]);
     fs::create_dir_all(sim.0.join("scenarios/corpus")).expect("created");
@@ -167,7 +176,7 @@ fn a_reseeded_run_keeps_its_beginning() {
     let history = |reseeds: &str| {
         let plan = format!(
             r#"{{"about": "", "scenario": "small.toml", "seed": 1, "plan": {{"without": [], "workload": {{"put": 1}},
-            "cluster": {{"members": 1}}, "faults": [], "skips_recovery": true, "reseeds": [{reseeds}]}}}}"#
+            "cluster": {{"members": 1}}, "faults": [], "reseeds": [{reseeds}]}}}}"#
         );
         sim.write("plan.json", &plan);
         sim.expect("replay plan.json --history history", 0, &["passed"]);

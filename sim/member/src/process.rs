@@ -42,6 +42,11 @@ impl ServiceManager {
         }
     }
 
+    /// Whether the last process of `node` has received that signal.
+    pub fn has_stopped(&self, node: NodeId) -> bool {
+        lock(&self.0).get(&node).is_some_and(|service| service.signal.is_none())
+    }
+
     /// Whether the process `incarnation` of `node` has said that it is ready.
     pub fn is_ready(&self, node: NodeId, incarnation: Option<u32>) -> bool {
         lock(&self.0).get(&node).is_some_and(|service| {

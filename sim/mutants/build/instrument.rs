@@ -1,61 +1,117 @@
-//! Adds a counter to each block, closure and match arm, and to each statement after an await. Every line keeps its
-//! number.
+//! Adds a counter to each block, closure and match arm, to each statement after an await, and to each outcome of a
+//! condition or a comparison.
 
 use proc_macro2::Span;
 use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 
-/// `source` with calls of `method` on the elements of the array `counters`, and for each of them `FUNCTION FIRST_LINE LAST_LINE`.
-pub fn add_counters(source: &str, counters: &str, method: &str) -> (String, Vec<String>) {
-    let mut found =
-        Blocks { counters, method, function: None, awaits: 0, table: Vec::new(), insertions: Vec::new() };
-    // The compiler reports syntax errors better.
-    if let Ok(file) = syn::parse_str(source) {
-        found.visit_file(&file);
-    }
-    found.insertions.sort_by_key(|(offset, _)| *offset);
-    let (mut text, mut copied) = (String::new(), 0);
-    for (offset, insertion) in &found.insertions {
-        text.extend([&source[copied..*offset], insertion]);
-        copied = *offset;
-    }
-    (text + &source[copied..], found.table)
+use crate::edits::{Edits, Layer};
+use crate::syntax::{comparison, conditions, configurations, is_lazy};
+
+const MODULE: &str = "crate::mutants::blocks";
+
+/// A row `FUNCTION FIRST_LINE LAST_LINE` for each counter of a file's three arrays.
+#[derive(Default)]
+pub struct Tables {
+    /// Of the array `NAME`.
+    pub blocks: Vec<String>,
+    /// Two rows for each element of `NAME_CONDITIONS`.
+    pub conditions: Vec<String>,
+    /// Three rows for each element of `NAME_COMPARISONS`.
+    pub comparisons: Vec<String>,
 }
 
-struct Blocks<'a> {
-    counters: &'a str,
+/// Adds the counters of the arrays called `name`. Those of blocks count with their `method`.
+pub fn add_counters(file: &syn::File, name: &str, method: &str, edits: &mut Edits) -> Tables {
+    let mut counters = Counters { name, method, function: None, awaits: 0, tables: Tables::default(), edits };
+    counters.visit_file(file);
+    counters.tables
+}
+
+struct Counters<'a> {
+    name: &'a str,
     method: &'a str,
     /// `None` in code that the compiler evaluates.
     function: Option<String>,
     awaits: usize,
-    table: Vec<String>,
-    insertions: Vec<(usize, String)>,
+    tables: Tables,
+    edits: &'a mut Edits,
 }
 
 fn is_test_only(attributes: &[syn::Attribute]) -> bool {
-    let is_test = |list: &syn::MetaList| list.path.is_ident("cfg") && list.tokens.to_string() == "test";
-    attributes.iter().any(|it| it.path().is_ident("test") || it.meta.require_list().is_ok_and(is_test))
+    configurations(attributes).any(|predicate| predicate == "test")
 }
 
-impl Blocks<'_> {
-    /// Inserts the counter of the code from `first` to `last`.
-    fn count(&mut self, offset: usize, first: Span, last: Span) {
+fn row(function: &str, first: Span, last: Span) -> String {
+    format!("{function} {} {}", first.start().line, last.end().line)
+}
+
+impl Counters<'_> {
+    /// The statement that counts a new block.
+    fn new_block(&mut self, row: String) -> String {
+        self.tables.blocks.push(row);
+        format!(" {MODULE}::{}[{}].{}(); ", self.name, self.tables.blocks.len() - 1, self.method)
+    }
+
+    /// Counts the code from `first` to `last`, whose first statement begins at `offset`.
+    fn count_block(&mut self, offset: usize, first: Span, last: Span) {
+        if let Some(function) = &self.function {
+            let statement = self.new_block(row(function, first, last));
+            self.edits.insert(offset, statement);
+        }
+    }
+
+    /// Counts the outcomes of each condition in an expression, except those of comparisons.
+    fn count_conditions(&mut self, expression: &syn::Expr) {
         let Some(function) = &self.function else { return };
-        self.insertions
-            .push((offset, format!(" {}[{}].{}(); ", self.counters, self.table.len(), self.method)));
-        self.table.push(format!("{function} {} {}", first.start().line, last.end().line));
+        for (condition, _) in conditions(expression, None) {
+            if comparison(condition).is_none() {
+                let (span, number) = (condition.span(), self.tables.conditions.len() / 2);
+                let call = format!("{MODULE}::condition(&{MODULE}::{}_CONDITIONS[{number}], ", self.name);
+                self.edits.wrap(span.byte_range(), Layer::Outcome, call, ")");
+                let rows =
+                    ["false", "true"].map(|outcome| row(&format!("{function}::{outcome}"), span, span));
+                self.tables.conditions.extend(rows);
+            }
+        }
+    }
+
+    fn count_comparison(&mut self, both: &syn::ExprBinary, method: &str) {
+        let Some(function) = &self.function else { return };
+        let (span, number) = (both.span(), self.tables.comparisons.len() / 3);
+        let counters = format!("&{MODULE}::{}_COMPARISONS[{number}]", self.name);
+        let call = format!("{MODULE}::comparison({counters}, PartialOrd::partial_cmp(&(");
+        self.edits.wrap(span.byte_range(), Layer::Outcome, format!("{MODULE}::{method}("), ")");
+        self.edits.wrap(span.byte_range(), Layer::Ordering, call, ")))");
+        self.edits.replace(both.op.span().byte_range(), "), &(");
+        let rows =
+            ["less", "equal", "greater"].map(|outcome| row(&format!("{function}::{outcome}"), span, span));
+        self.tables.comparisons.extend(rows);
+    }
+
+    /// Visits a condition, or an expression with `&&` or `||`.
+    fn visit_condition(&mut self, expression: &syn::Expr) {
+        self.count_conditions(expression);
+        self.visit_operands(expression);
+    }
+
+    fn visit_operands(&mut self, expression: &syn::Expr) {
+        match expression {
+            syn::Expr::Binary(both) if is_lazy(&both.op) => {
+                self.visit_operands(&both.left);
+                self.visit_operands(&both.right);
+            }
+            syn::Expr::Paren(inner) => self.visit_operands(&inner.expr),
+            _ => self.visit_expr(expression),
+        }
     }
 
     /// Visits the body of an arm or a closure, which becomes a block unless it is one. Its counter belongs to `function`.
     fn visit_body(&mut self, body: &syn::Expr, function: Option<String>) {
-        let span = body.span();
-        let needs_braces = function.is_some() && !matches!(body, syn::Expr::Block(_));
-        if needs_braces {
-            self.insertions.push((span.byte_range().start, "{".to_owned()));
-            let outer = std::mem::replace(&mut self.function, function);
-            self.count(span.byte_range().start, span, span);
-            self.function = outer;
-            self.insertions.push((span.byte_range().end, "}".to_owned()));
+        if let Some(function) = function.filter(|_| !matches!(body, syn::Expr::Block(_))) {
+            let span = body.span();
+            let statement = self.new_block(row(&function, span, span));
+            self.edits.wrap(span.byte_range(), Layer::Block, format!("{{{statement}"), "}");
         }
         self.visit_expr(body);
     }
@@ -74,7 +130,7 @@ impl Blocks<'_> {
     }
 }
 
-impl Visit<'_> for Blocks<'_> {
+impl Visit<'_> for Counters<'_> {
     fn visit_item(&mut self, item: &syn::Item) {
         match item {
             syn::Item::Fn(it) => self.visit_function(&it.attrs, &it.sig, &it.block),
@@ -101,9 +157,22 @@ impl Visit<'_> for Blocks<'_> {
 
     fn visit_expr(&mut self, expression: &syn::Expr) {
         self.awaits += usize::from(matches!(expression, syn::Expr::Await(_)));
+        if let Some((both, method)) = comparison(expression) {
+            self.count_comparison(both, method);
+        }
         match expression {
             syn::Expr::Const(_) => {}
             syn::Expr::Repeat(array) => self.visit_expr(&array.expr),
+            syn::Expr::Binary(both) if is_lazy(&both.op) => self.visit_condition(expression),
+            syn::Expr::If(choice) => {
+                self.visit_condition(&choice.cond);
+                self.visit_block(&choice.then_branch);
+                choice.else_branch.iter().for_each(|(_, other)| self.visit_expr(other));
+            }
+            syn::Expr::While(repeated) => {
+                self.visit_condition(&repeated.cond);
+                self.visit_block(&repeated.body);
+            }
             _ => visit::visit_expr(self, expression),
         }
     }
@@ -116,18 +185,21 @@ impl Visit<'_> for Blocks<'_> {
         let (open, close) = (block.brace_token.span.open(), block.brace_token.span.close());
         // Inner attributes must stay first, and are no part of a statement.
         let first = block.stmts.first().map_or(close, Spanned::span);
-        self.count(first.byte_range().start, open, close);
+        self.count_block(first.byte_range().start, open, close);
         let mut awaits = self.awaits;
         for statement in &block.stmts {
             if std::mem::replace(&mut awaits, self.awaits) != self.awaits {
                 let span = statement.span();
-                self.count(span.byte_range().start, span, close);
+                self.count_block(span.byte_range().start, span, close);
             }
             self.visit_stmt(statement);
         }
     }
 
     fn visit_arm(&mut self, arm: &syn::Arm) {
+        if let syn::Pat::Guard(guarded) = &arm.pat {
+            self.visit_condition(&guarded.guard);
+        }
         self.visit_body(&arm.body, self.function.clone());
     }
 

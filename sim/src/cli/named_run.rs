@@ -7,7 +7,7 @@ use clap_derive::Args;
 
 use super::options::Bug;
 use super::values::{self, number};
-use crate::build_info::shell_word;
+use crate::build_info::{Build, shell_word};
 use crate::runner::entry::Entry;
 use crate::runner::failure;
 use crate::scenario_files::ScenarioFile;
@@ -31,6 +31,9 @@ pub(super) struct NamedRun {
     /// Take only the plan from this file, and the scenario and seed from the operands.
     #[arg(long, value_name = "FILE")]
     plan: Option<PathBuf>,
+    /// The build that has reported the seed. Any other says that its run is a different one.
+    #[arg(long, value_name = "BUILD", value_parser = Build::parse)]
+    build: Option<Build>,
 }
 
 impl NamedRun {
@@ -82,6 +85,9 @@ impl NamedRun {
         let mut entry = Entry::draw(scenario, seed, None)?;
         if let Some(path) = &self.plan {
             entry.plan = Entry::read(path).inspect(Entry::warn_of_other_build)?.plan;
+        } else if self.build.is_some() {
+            entry.build.clone_from(&self.build);
+            entry.warn_of_other_build();
         } else if let Some(recorded) = failure::recorded(scenario, seed) {
             recorded.warn_of_other_build();
         }

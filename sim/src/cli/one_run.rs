@@ -101,6 +101,9 @@ pub(super) struct One {
     /// Add what the run reached to the verdict.
     #[arg(long = "features")]
     with_features: bool,
+    /// Fork for each of the futures in the first line of the standard input.
+    #[arg(long = "futures")]
+    has_futures: bool,
     /// Write every event of the run.
     #[arg(long, value_name = "FILE")]
     trace_file: Option<PathBuf>,
@@ -120,6 +123,6 @@ impl One {
         let One { bug: Bug { mutant }, trace_file, disturbance, with_features, .. } = self;
         let options = RunOptions { mutant, trace_file, disturbance, with_features, ..RunOptions::default() };
         let picture = self.picture.as_deref().zip(self.until_ns);
-        runner::one::run(&self.scenario, self.seed, self.plan.as_deref(), picture, options)
+        runner::one::run(&self.scenario, self.seed, self.plan.as_deref(), self.has_futures, picture, options)
     }
 }

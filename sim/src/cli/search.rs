@@ -13,6 +13,7 @@ use super::options::{Bug, FolderAndScenarios, Jobs, SEEDS, Stop, TimeLimit};
 use super::values;
 use crate::runner;
 use crate::runner::campaign::CampaignOptions;
+use crate::runner::component::Format;
 use crate::runner::fuzz::FuzzOptions;
 
 /// Search for failures by mutating the runs that reach something new.
@@ -84,7 +85,7 @@ impl Fuzz {
     }
 }
 
-/// Fuzz pure components of the server, without a cluster.
+/// Fuzz components of the server, without a cluster.
 #[derive(Args)]
 #[command(after_help = notes(
     "It runs each component's fuzz target on bytes that it draws from the seeds, until one fails. Without --seeds, \
@@ -105,6 +106,9 @@ pub(super) struct Component {
     /// Print each component's outcome as a JSON line.
     #[arg(long)]
     json: bool,
+    /// The same, with a line before each seed too.
+    #[arg(long, hide = true)]
+    each_seed: bool,
 }
 
 impl Component {
@@ -112,7 +116,12 @@ impl Component {
         let components = if self.components.is_empty() { crate::fuzz::components() } else { self.components };
         let limit = self.limit.or(self.seeds.is_none().then_some(Duration::from_secs(10)));
         let seeds = self.seeds.unwrap_or(0..=u64::MAX);
-        Ok(runner::component::run(&components, &seeds, limit, self.bug.mutant, self.json))
+        let format = match (self.each_seed, self.json) {
+            (true, _) => Format::JsonForEachSeed,
+            (false, true) => Format::Json,
+            (false, false) => Format::Text,
+        };
+        Ok(runner::component::run(&components, &seeds, limit, self.bug.mutant, format))
     }
 }
 

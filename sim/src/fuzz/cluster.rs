@@ -19,7 +19,7 @@ const MAX_FAULTS: usize = 24;
 pub fn run(data: &[u8]) {
     let mut input = Input::new(data);
     let (scenario, seed, plan) = decode(&mut input);
-    let options = RunOptions { plan: Some(plan.clone()), ..RunOptions::default() };
+    let options = RunOptions { plan: Some(plan.clone()), shares_process: true, ..RunOptions::default() };
     let verdict = isolated(move || run_seed::run("fuzz", &scenario, seed, options));
     assert!(verdict.is_good(), "{}: {} (seed {seed}, {plan:?})", verdict.checker, verdict.message);
 }

@@ -1,5 +1,5 @@
 //! The fuzz targets: functions of a byte string that panic when they find a bug. The program in `fuzz/` calls
-//! them with libFuzzer's input, and `cargo sim component` calls those of pure components with random bytes.
+//! them with libFuzzer's input, and `cargo sim component` calls those of components with random bytes.
 
 mod authority;
 mod blocks;
@@ -40,7 +40,7 @@ pub struct Target {
     pub run: fn(&[u8]),
     /// The first inputs.
     pub seeds: fn() -> Vec<Vec<u8>>,
-    /// For a pure component, its files and directories.
+    /// For a component that random bytes can drive, its files and directories.
     paths: &'static [&'static str],
 }
 
@@ -54,11 +54,16 @@ macro_rules! target {
 /// All targets. `fuzz/run` reads their names from these lines.
 pub fn targets() -> impl Iterator<Item = Target> {
     [
-        target!(authority),
-        target!(blocks),
-        target!(checkpoint),
+        target!(
+            authority,
+            "src/api/http/h2_rewriter.rs",
+            "src/api/http/authority.rs",
+            "src/api/http/frame_parser.rs"
+        ),
+        target!(blocks, "src/store/codec/block", "src/store/codec/compressed.rs"),
+        target!(checkpoint, "src/legacy/format_2"),
         target!(cluster),
-        target!(codec),
+        target!(codec, "src/store/codec"),
         target!(commands, "src/state"),
         target!(
             directory,
@@ -69,11 +74,11 @@ pub fn targets() -> impl Iterator<Item = Target> {
         target!(flags),
         target!(leadership, "src/raft/leadership"),
         target!(leases, "src/node/lease/keeper"),
-        target!(log),
-        target!(manifest),
-        target!(snapshot),
+        target!(log, "src/store/wal", "src/store/codec/log"),
+        target!(manifest, "src/store/checkpoint/open.rs", "src/store/codec/manifest.rs"),
+        target!(snapshot, "src/backup/snapshot", "src/backup/bbolt"),
         target!(storage, "src/store/schedule"),
-        target!(tables),
+        target!(tables, "src/store/checkpoint", "src/store/codec/block", "src/store/codec/table.rs"),
         target!(write_window, "src/raft/write_window/window.rs"),
     ]
     .into_iter()

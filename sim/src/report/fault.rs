@@ -80,6 +80,7 @@ fn describe(fault: &Value, members: &Members) -> String {
             "member" | "a" => format!(" n{number}"),
             "b" => format!(" and n{number}"),
             "client" => format!(" c{number}"),
+            "operation" => format!(", {}", value.as_str().unwrap_or_default().replace('_', " ")),
             "from" | "to" => format!(" {name} n{number}"),
             "group" => {
                 let (inside, outside): (Vec<u32>, Vec<u32>) =

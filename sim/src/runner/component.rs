@@ -1,4 +1,4 @@
-//! `cargo sim component`: runs the fuzz targets of pure components on bytes that are drawn from seeds.
+//! `cargo sim component`: runs the fuzz targets of components on bytes that are drawn from seeds.
 
 use std::ops::RangeInclusive;
 use std::panic::catch_unwind;
@@ -8,13 +8,14 @@ use std::time::Duration;
 use etched::mutants::{self, Mutant};
 use serde::{Deserialize, Serialize};
 use sim_world::rng::RandomStream;
+use sim_world::watchdog;
 
 use super::budget::Budget;
 use super::child::{self, Child};
 use super::failure;
-use super::verdict::{GOOD, INVARIANT};
+use super::verdict::{GOOD, INVARIANT, PANIC};
 
-/// The fuzz target of a pure component.
+/// The fuzz target of a component.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Component {
     pub name: &'static str,
@@ -24,11 +25,20 @@ pub(crate) struct Component {
     pub run: fn(&[u8]),
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Outcome {
     pub component: String,
     pub passed: u64,
     pub failed_seed: Option<u64>,
+}
+
+/// What the command prints.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Format {
+    Text,
+    Json,
+    /// Also a line before each seed, which is the outcome if that seed ends the process.
+    JsonForEachSeed,
 }
 
 /// Runs the seeds on each component until one fails, or `limit` has passed. Returns the exit code.
@@ -37,15 +47,16 @@ pub(crate) fn run(
     seeds: &RangeInclusive<u64>,
     limit: Option<Duration>,
     mutant: Option<Mutant>,
-    is_json: bool,
+    format: Format,
 ) -> i32 {
     mutants::activate(mutant);
+    watchdog::start(PANIC);
     let mut code = GOOD;
     for component in components {
-        let outcome = component.try_seeds(seeds.clone(), Budget::new(limit, None));
-        match is_json {
-            true => println!("{}", serde_json::json!(outcome)),
-            false => println!("{}", outcome.describe(mutant)),
+        let outcome = component.try_seeds(seeds.clone(), Budget::new(limit, None), format);
+        match format {
+            Format::Text => println!("{}", outcome.describe(mutant)),
+            Format::Json | Format::JsonForEachSeed => println!("{}", serde_json::json!(outcome)),
         }
         if outcome.failed_seed.is_some() {
             code = INVARIANT;
@@ -60,12 +71,17 @@ impl Component {
     }
 
     /// Runs at least one seed.
-    fn try_seeds(&self, seeds: RangeInclusive<u64>, budget: Budget) -> Outcome {
+    fn try_seeds(&self, seeds: RangeInclusive<u64>, budget: Budget, format: Format) -> Outcome {
         let mut outcome = Outcome { component: self.name.to_owned(), passed: 0, failed_seed: None };
         for seed in seeds {
-            if catch_unwind(|| (self.run)(&input(seed))).is_err() {
-                return Outcome { failed_seed: Some(seed), ..outcome };
+            let failed = Outcome { failed_seed: Some(seed), ..outcome.clone() };
+            if format == Format::JsonForEachSeed {
+                println!("{}", serde_json::to_string(&failed).expect("plain data"));
             }
+            if catch_unwind(|| (self.run)(&input(seed))).is_err() {
+                return failed;
+            }
+            watchdog::note_progress();
             outcome.passed += 1;
             if budget.is_spent() {
                 break;
@@ -94,12 +110,12 @@ pub(crate) fn run_in_child(
 ) -> Result<(Outcome, String), String> {
     let words = format!("component {name} --seeds {}..{}", seeds.start(), seeds.end());
     let mut command = child::command()?;
-    command.args(words.split(' ')).args(["--json", "--for", &format!("{}s", limit.as_secs_f64())]);
+    command.args(words.split(' ')).args(["--each-seed", "--for", &format!("{}s", limit.as_secs_f64())]);
     command.args(mutant.iter().flat_map(|mutant| ["--mutant", mutant.id()]));
     let output = Child::start(command, String::new()).and_then(Child::wait);
     let output = output.map_err(|error| format!("cannot fuzz the component {name}: {error}"))?;
     let message = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-    match serde_json::from_slice(&output.stdout) {
+    match serde_json::from_str(String::from_utf8_lossy(&output.stdout).lines().last().unwrap_or_default()) {
         Ok(outcome) => Ok((outcome, message)),
         Err(_) => {
             Err(format!("`{}` ended with {}: {message}", failure::command(&words, mutant), output.status))

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::ops::{ControlFlow, RangeInclusive};
 
+use etched::mutants::blocks::{Block, Kind};
 use serde::{Deserialize, Serialize};
 
 use super::SweepOptions;
@@ -87,7 +88,8 @@ pub fn run(scenarios: &[String], seeds: &RangeInclusive<u64>, options: SweepOpti
 /// The functions that no seed has entered, and the share of each module's blocks that one has.
 fn report_code(executed: &BTreeSet<usize>) -> String {
     let (blocks, mut text, mut modules) = (etched::mutants::blocks::all(), String::new(), BTreeMap::new());
-    for (position, block) in blocks.iter().enumerate() {
+    let is_code = |(_, block): &(usize, &Block)| block.kind != Kind::Outcome;
+    for (position, block) in blocks.iter().enumerate().filter(is_code) {
         let (reached, all) =
             modules.entry(block.file.split('/').nth(1).unwrap_or_default()).or_insert((0, 0));
         (*reached, *all) = (*reached + usize::from(executed.contains(&position)), *all + 1);
@@ -98,7 +100,8 @@ fn report_code(executed: &BTreeSet<usize>) -> String {
     text.extend(
         modules.iter().map(|(module, (reached, all))| format!("{module:14} {reached:5} of {all:5}\n")),
     );
-    text + &format!("{} of {} blocks outside os/ were executed\n", executed.len(), blocks.len())
+    let (reached, all) = modules.values().fold((0, 0), |sums, module| (sums.0 + module.0, sums.1 + module.1));
+    text + &format!("{reached} of {all} blocks outside os/ were executed\n")
 }
 
 /// A mark in the source.

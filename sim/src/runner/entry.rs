@@ -8,6 +8,7 @@ use sim_workloads::scenario::Scenario;
 use sim_workloads::scenario::environment::draw_plan;
 use sim_workloads::scenario::plan::Plan;
 
+use super::futures::Futures;
 use super::process::SeedProcess;
 use crate::build_info::Build;
 use crate::files;
@@ -87,7 +88,7 @@ impl Entry {
     }
 
     pub(crate) fn is_of_this_build(&self) -> bool {
-        self.build.as_ref().is_some_and(|build| build.source_hash == Build::current().source_hash)
+        self.build.as_ref().is_some_and(Build::has_this_code)
     }
 
     pub fn load_scenario(&self) -> Result<Scenario, String> {
@@ -103,15 +104,31 @@ impl Entry {
         Mutant::find(id).map(Some).ok_or_else(|| format!("Etched has no mutant {id:?} any more"))
     }
 
+    /// The build that has reported the run, if its code differs from this one's.
+    pub fn other_build(&self) -> Option<&Build> {
+        self.build.as_ref().filter(|_| !self.is_of_this_build())
+    }
+
     /// Says so if the entry was recorded by a build of other code.
     pub fn warn_of_other_build(&self) {
-        let current = Build::current();
-        if let Some(recorded) = self.build.as_ref().filter(|build| build.source_hash != current.source_hash) {
+        if let Some(recorded) = self.other_build() {
             eprintln!(
-                "warning: this failure was recorded by another build, so the run may differ\n  \
-                 recorded: {recorded}\n  running:  {current}"
+                "warning: this run comes from another build, and a seed is a different run in different code\n  \
+                 recorded: {recorded}\n  running:  {}\n  \
+                 To repeat it, use etched-sim from the files of that release, or build that commit.",
+                Build::current()
             );
         }
+    }
+
+    /// Starts a process that runs the entry until its last reseed, and then each of the `futures`.
+    pub(super) fn start_futures(
+        &self,
+        mutant: Option<Mutant>,
+        futures: &Futures,
+    ) -> Result<SeedProcess, String> {
+        let input = serde_json::to_string(futures).expect("plain data") + "\n" + &self.text();
+        SeedProcess::start_plan(&self.scenario, self.seed, input, mutant, &["--features", "--futures"])
     }
 
     /// Starts a process that runs the entry. `arguments` are further arguments of `one`.

@@ -2,7 +2,6 @@
 
 use sim_drills::disaster::{Handover, last_faults};
 use sim_workloads::cluster::backup::BackupPlan;
-use sim_workloads::faults::FaultKind;
 use sim_workloads::scenario::Scenario;
 use sim_workloads::scenario::drill::Drill;
 use sim_workloads::scenario::plan::{NetworkProfile, Plan};
@@ -58,11 +57,6 @@ impl<'a> Era<'a> {
 
     /// All eras have the same backup.
     pub fn backup(self, scenario: &Scenario, seed: u64, plan: &Plan) -> Option<BackupPlan> {
-        use FaultKind::{ClockDrift, ClockFreeze, ClockJump, ClockRate};
-        let has_right_clocks = plan
-            .faults
-            .iter()
-            .all(|it| ![ClockDrift, ClockFreeze, ClockJump, ClockRate].contains(&it.fault.kind()));
         let is_fast = plan.routes.is_empty()
             && plan.environment == Default::default()
             && plan.bytes_per_second(scenario).is_none()
@@ -70,7 +64,8 @@ impl<'a> Era<'a> {
             && plan.network == NetworkProfile::Rack
             && scenario.sync_ms.is_none();
         let start_ms = if self.handover().is_some() { scenario.duration_ms as i64 + 2000 } else { 0 };
-        let mut drawn = BackupPlan::draw(seed, has_right_clocks && is_fast && scenario.drill.is_none());
+        let mut drawn =
+            BackupPlan::draw(seed, plan.has_right_clocks() && is_fast && scenario.drill.is_none());
         if scenario.drill == Some(Drill::Repairs) {
             // A regular base would replace the lost objects before the member has noticed their loss.
             (drawn.bases.pieces, drawn.bases.bytes, drawn.bases.age_ms) =

@@ -2,8 +2,7 @@
 
 use etched::mutants::blocks::{self, Block};
 use serde::{Deserialize, Serialize};
-
-const NEVER: u8 = b'0';
+use sim_world::coverage::{self, NEVER};
 
 /// A character for each block of this build: the bit length of its count. Empty if unknown.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -16,8 +15,11 @@ impl Executed {
     }
 
     pub fn from_counts(counts: &[u64]) -> Executed {
-        let levels = counts.iter().map(|count| NEVER + (u64::BITS - count.leading_zeros()) as u8);
-        Executed(String::from_utf8(levels.collect()).expect("ASCII"))
+        Executed(coverage::levels(counts))
+    }
+
+    pub fn lacks_block_of_this_process(&self) -> bool {
+        coverage::has_new_block(&self.0)
     }
 
     pub fn is_unknown(&self) -> bool {

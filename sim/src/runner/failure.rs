@@ -9,7 +9,7 @@ use etched::mutants::Mutant;
 use super::entry::Entry;
 use super::process::PRINT_TRACE;
 use super::verdict::{GOOD, VACUOUS, Verdict};
-use crate::build_info::{Build, program, shell_word};
+use crate::build_info::{Build, label, program, shell_word};
 use crate::{files, scenario_files};
 
 /// The file in a failure's folder that has all of its run.
@@ -79,9 +79,9 @@ pub fn command(words: &str, mutant: Option<Mutant>) -> String {
     format!("{} {words}{mutant}", program())
 }
 
-/// The command that repeats a seed.
+/// The command that repeats a seed, and that says so if it is given to another build.
 pub fn replay_command(scenario: &str, seed: u64, mutant: Option<Mutant>) -> String {
-    command(&format!("replay {seed} {}", shell_word(scenario)), mutant)
+    command(&format!("replay {seed} {}", shell_word(scenario)), mutant) + " --build " + &label()
 }
 
 /// The command that repeats the run in a file, with its mutant.

@@ -1,5 +1,5 @@
 //! What a run reaches, for `cargo sim fuzz`. A feature is an abstract state of the protocol at a rare event, a coverage
-//! probe in a role, two probes in a row on one member, or the length of a task's longest turn.
+//! probe in a role, two probes in a row on one member, two of its tasks that overlap, or the length of a task's longest turn.
 //!
 //! As in Mallory (CCS 2023) and ModelFuzz (OOPSLA 2025), the feedback is an abstraction of the protocol. It leaves out
 //! member names, exact terms and log indexes, so that only another situation counts as new.
@@ -12,6 +12,7 @@ use etched::runtime::{Observation, Role};
 use etched::types::LogPosition;
 use serde::{Deserialize, Serialize};
 use sim_world::cost::Turn;
+use sim_world::coverage::Moments;
 use sim_world::trace::Hash128;
 use sim_world::{Activity, NodeId, World, lock};
 
@@ -27,7 +28,10 @@ pub fn feature_id(parts: impl Hash) -> u32 {
 }
 
 /// The features of one run. Collecting them does not change the run.
-pub struct Features(Arc<Mutex<Tracker>>);
+pub struct Features {
+    tracker: Arc<Mutex<Tracker>>,
+    moments: Mutex<Moments>,
+}
 
 impl Features {
     pub fn collect(world: &World, members: &[NodeId]) -> Features {
@@ -39,12 +43,25 @@ impl Features {
                 lock(&shared).see(node, activity, (clock.now_ns() / 1_000_000) as u32);
             }
         }));
-        Features(tracker)
+        world.record_overlaps();
+        Features { tracker, moments: Mutex::default() }
+    }
+
+    /// Notes which blocks were executed since the last call. Call this often, for as long as faults are possible.
+    pub fn look(&self, world: &World) {
+        lock(&self.moments).look(world.now_ns() / 1_000_000);
+    }
+
+    pub fn moments(&self) -> String {
+        lock(&self.moments).text()
     }
 
     pub fn reached(&self, world: &World) -> Vec<Feature> {
         let turns = of_turns(&world.longest_turns());
-        lock(&self.0).reached.iter().map(|(id, at_ms)| Feature(*id, *at_ms)).chain(turns).collect()
+        let overlaps = world.overlaps().into_iter();
+        let overlaps = overlaps.map(|(tasks, at_ns)| Feature(feature_id(tasks), (at_ns / 1_000_000) as u32));
+        let states = &lock(&self.tracker).reached;
+        states.iter().map(|(id, at_ms)| Feature(*id, *at_ms)).chain(turns).chain(overlaps).collect()
     }
 }
 

@@ -18,6 +18,7 @@ pub(crate) mod explain;
 pub(crate) mod failure;
 mod features;
 pub(crate) mod fresh;
+mod futures;
 pub(crate) mod fuzz;
 mod inspections;
 pub(crate) mod mutants;
@@ -37,6 +38,7 @@ pub(crate) mod sweep;
 mod turns;
 mod unjudged;
 pub(crate) mod verdict;
+mod wiring;
 
 use etched::mutants::Mutant;
 

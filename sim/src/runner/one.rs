@@ -2,11 +2,13 @@
 //! processes of its own.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use sim_workloads::timeline::Timeline;
 use sim_world::watchdog;
 
 use super::entry::Entry;
+use super::futures::Futures;
 use super::run_seed::{self, RunOptions};
 use super::verdict::PANIC;
 use crate::files;
@@ -17,15 +19,17 @@ pub(crate) fn run(
     name: &str,
     seed: u64,
     plan_file: Option<&Path>,
+    has_futures: bool,
     picture: Option<(&Path, u64)>,
     options: RunOptions,
 ) -> Result<i32, String> {
+    let futures = has_futures.then(read_futures).transpose()?.map(Arc::new);
     let (scenario, plan) = match plan_file.map(read_plan).transpose()? {
         Some(entry) => (entry.load_scenario()?, Some(entry.plan)),
         None => (scenario_files::load(name)?, None),
     };
     let timeline = picture.map_or_else(Timeline::default, |_| Timeline::recording_for_page());
-    let options = RunOptions { plan, timeline: timeline.clone(), ..options };
+    let options = RunOptions { plan, futures, timeline: timeline.clone(), ..options };
     watchdog::start(PANIC);
     let verdict = run_seed::run(name, &scenario, seed, options);
     if let Some((path, end_ns)) = picture {
@@ -34,6 +38,12 @@ pub(crate) fn run(
     }
     println!("{}", serde_json::to_string(&verdict).map_err(|error| error.to_string())?);
     Ok(verdict.code)
+}
+
+fn read_futures() -> Result<Futures, String> {
+    let mut line = String::new();
+    let read = std::io::stdin().read_line(&mut line).and_then(|_| Ok(serde_json::from_str(&line)?));
+    read.map_err(|error| format!("cannot read the futures: {error}"))
 }
 
 /// `-` is the standard input.

@@ -10,6 +10,7 @@ use sim_world::SIMULATOR_PANIC;
 
 use super::SweepOptions;
 use super::child::{self, Child};
+use super::futures::Forked;
 use super::progress::Progress;
 use super::verdict::{COMMAND_ERROR, PANIC, Verdict};
 use crate::scenario_files;
@@ -79,22 +80,41 @@ impl SeedProcess {
         self.wait_with_text().map(|(verdict, _)| verdict)
     }
 
+    /// The same for a process that may have futures. It has a verdict of its own unless it has forked.
+    pub(super) fn wait_for_futures(self) -> Result<Result<Forked, Verdict>, String> {
+        let SeedProcess { scenario, seed, child } = self;
+        let output = wait(&scenario, child)?;
+        match Forked::parse(&String::from_utf8_lossy(&output.stdout)) {
+            Some(forked) => Ok(Ok(forked)),
+            None => Ok(Err(read_verdict(scenario, seed, &output)?.0)),
+        }
+    }
+
     /// Also returns what the process printed before its verdict.
     pub(crate) fn wait_with_text(self) -> Result<(Verdict, String), String> {
         let SeedProcess { scenario, seed, child } = self;
-        let output = child.wait().map_err(|error| format!("a run of {scenario} has no verdict: {error}"))?;
-        let mut text = String::from_utf8_lossy(&output.stdout).into_owned();
-        let last_line = text.trim_end().rfind('\n').map_or(0, |at| at + 1);
-        if let Ok(verdict) = serde_json::from_str::<Verdict>(&text[last_line..]) {
-            text.truncate(last_line);
-            return Ok((verdict.checked()?, text));
-        }
-        if output.status.code() == Some(COMMAND_ERROR) {
-            return Err(String::from_utf8_lossy(&output.stderr).trim().to_string());
-        }
-        let (checker, message) = ("cluster:no-panic".to_owned(), panic_message(&output));
-        Ok((Verdict { scenario, seed, code: PANIC, checker, message, ..Verdict::default() }, text))
+        let output = wait(&scenario, child)?;
+        read_verdict(scenario, seed, &output)
     }
+}
+
+fn wait(scenario: &str, child: Child) -> Result<Output, String> {
+    child.wait().map_err(|error| format!("a run of {scenario} has no verdict: {error}"))
+}
+
+/// The verdict in a process's output, and the text before it.
+fn read_verdict(scenario: String, seed: u64, output: &Output) -> Result<(Verdict, String), String> {
+    let mut text = String::from_utf8_lossy(&output.stdout).into_owned();
+    let last_line = text.trim_end().rfind('\n').map_or(0, |at| at + 1);
+    if let Ok(verdict) = serde_json::from_str::<Verdict>(&text[last_line..]) {
+        text.truncate(last_line);
+        return Ok((verdict.checked()?, text));
+    }
+    if output.status.code() == Some(COMMAND_ERROR) {
+        return Err(String::from_utf8_lossy(&output.stderr).trim().to_string());
+    }
+    let (checker, message) = ("cluster:no-panic".to_owned(), panic_message(output));
+    Ok((Verdict { scenario, seed, code: PANIC, checker, message, ..Verdict::default() }, text))
 }
 
 fn panic_message(output: &Output) -> String {

@@ -79,4 +79,9 @@ fn print_verdict(entry: &Entry, verdict: &Verdict) {
         true => println!("{} passed{with_mutant}", entry.title()),
         false => println!("{} failed{with_mutant}: {checker}: {message}", entry.title()),
     }
+    if verdict.is_good() && entry.other_build().is_some() {
+        println!(
+            "The code has changed, so this is not the run that was reported, and its bug may still be there."
+        );
+    }
 }

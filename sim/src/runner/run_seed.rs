@@ -1,34 +1,33 @@
 //! One run, in this process: start of the cluster and its clients, faults, recovery, verdict.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use etched::mutants::{self, Mutant};
-use etched::runtime::{Observation, Runtime};
-use etched::types::DAMAGED_RECORD;
-use sim_check::{CheckConfig, Checks, EndState, MisconfiguredMember, Violation};
+use etched::runtime::Runtime;
+use sim_check::{CheckConfig, Checks, EndState, Violation};
 use sim_drills::disaster::{Remains, check_final_backup};
 use sim_workloads::causes::Causes;
-use sim_workloads::clients::{Clients, start_clients};
-use sim_workloads::cluster::{Cluster, ClusterOptions, KEPT, backup, discovery, is_refusal, spelling};
+use sim_workloads::clients::{Clients, Errands, start_clients};
+use sim_workloads::cluster::{Cluster, ClusterOptions, backup, discovery, spelling};
 use sim_workloads::counters::{Counter, Counters};
 use sim_workloads::faults::{Impairments, Nemesis, UsualLinks, heal, limit_links, prepare_ambushes};
 use sim_workloads::history_file::ExportedHistory;
 use sim_workloads::names::name_members;
-use sim_workloads::resources;
 use sim_workloads::run_context::RunContext;
 use sim_workloads::scenario::drill::Drill;
 use sim_workloads::scenario::environment::draw_plan;
 use sim_workloads::scenario::exemptions::Exemption;
-use sim_workloads::scenario::plan::{Plan, Reseed};
+use sim_workloads::scenario::plan::Plan;
 use sim_workloads::scenario::timing::timing;
 use sim_workloads::scenario::variation::Variation;
 use sim_workloads::scenario::{Scenario, routes};
-use sim_workloads::timeline::{Event, Timeline};
+use sim_workloads::timeline::Timeline;
+use sim_workloads::{reports, resources};
 use sim_world::rng::{Latency, RandomStream};
 use sim_world::{
-    Activity, Cause, Death, DiskFaults, NodeId, OUT_OF_MEMORY, Seen, SimRuntime, World, WorldConfig, lock,
-    set_replay_command, watchdog,
+    DiskFaults, NodeId, SimRuntime, World, WorldConfig, coverage, lock, set_replay_command, watchdog,
 };
 
 use super::availability::{self, AvailabilityReport};
@@ -37,11 +36,13 @@ use super::eras::{self, Era};
 use super::executed::Executed;
 use super::failure::replay_command;
 use super::features::Features;
+use super::futures::Futures;
 use super::inspections::{Inspections, check_all_ready};
 use super::probe::probe_stop;
 use super::recovery::recover;
 use super::script::Script;
 use super::verdict::{REFUSED_FLAG, Verdict};
+use super::wiring::connect_checks;
 use super::{turns, unjudged};
 
 /// Time of good contact after which members must refuse a vote against their leader.
@@ -65,6 +66,10 @@ pub struct RunOptions {
     pub history: Option<ExportedHistory>,
     /// Whether the verdict says what the run reached, for `cargo sim fuzz`.
     pub with_features: bool,
+    /// The process forks for each of them.
+    pub(crate) futures: Option<Arc<Futures>>,
+    /// Whether other threads may run the product's code, whose steps would then count as this run's.
+    pub shares_process: bool,
 }
 
 /// Runs one seed of a scenario.
@@ -72,7 +77,7 @@ pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> V
     let mut verdict = run_eras(name, scenario, seed, &options);
     unjudged::add_to(&mut verdict, scenario);
     if options.with_features {
-        verdict.executed = Executed::in_this_process();
+        (verdict.executed, verdict.work) = (Executed::in_this_process(), coverage::work());
     }
     verdict
 }
@@ -189,10 +194,13 @@ fn run_era(
     }
 
     let features = options.with_features.then(|| Features::collect(&world, &cluster.members));
-    let (nemesis, script) = (&nemesis(&context, &cluster, scenario, &plan), &Script::of(name));
+    let errands = &Errands::new(&context, &cluster, plan.workload.compact > 0);
+    let (nemesis, script) = (&nemesis(&context, &cluster, scenario, &plan, errands), &Script::of(name));
     let causes = &Causes::watch(nemesis, scenario, era.handover().is_some());
     connect_checks(&context, &cluster, causes.clone());
-    let ended = world.run(async move { simulate(nemesis, causes, scenario, &plan, script, era).await });
+    let (plan, features, futures) = (&plan, features.as_ref(), options.futures.clone());
+    let simulation = Simulation { nemesis, errands, causes, scenario, plan, script, era, features, futures };
+    let ended = world.run(simulation.run());
     cluster.clear();
     let revision = context.checks().revision();
     let member_ids = context.checks().member_ids();
@@ -208,6 +216,7 @@ fn run_era(
         requests: script.requests(),
         struck: lock(&nemesis.struck).clone(),
         features: features.map(|features| features.reached(&world)).unwrap_or_default(),
+        moments: features.map(Features::moments).unwrap_or_default(),
         histogram: context.histogram(),
         ..Verdict::default()
     };
@@ -215,16 +224,23 @@ fn run_era(
     verdict.availability = AvailabilityReport::new(scenario, context.checks().judged_time());
     let ended = match ended {
         Ok(End::Lost(remains)) => return (verdict, Some(*remains)),
-        Ok(End::Recovered(end_states)) => Ok(Some(end_states)),
-        Ok(End::WithoutRecovery) => Ok(None),
+        Ok(End::Recovered(end_states)) => Ok(end_states),
         Err(violation) => Err(violation),
     };
-    verdict.set_violation(first_violation(&context, ended));
+    let overlong_turn = turns::violation(&world).filter(|_| !options.shares_process);
+    verdict.set_violation(overlong_turn.or_else(|| first_violation(&context, ended)));
     verdict.message = name_members(&verdict.message, member_ids);
     (verdict, None)
 }
 
-fn nemesis(run: &RunContext, cluster: &Cluster, scenario: &Scenario, plan: &Plan) -> Nemesis {
+fn nemesis(
+    run: &RunContext,
+    cluster: &Cluster,
+    scenario: &Scenario,
+    plan: &Plan,
+    errands: &Errands,
+) -> Nemesis {
+    let errands = errands.clone();
     Nemesis {
         run: run.clone(),
         cluster: cluster.clone(),
@@ -238,6 +254,7 @@ fn nemesis(run: &RunContext, cluster: &Cluster, scenario: &Scenario, plan: &Plan
         lookout: Default::default(),
         last_resets: Default::default(),
         struck: Default::default(),
+        start_errand: Arc::new(move |member, operation, patience| errands.start(member, operation, patience)),
     }
 }
 
@@ -259,8 +276,7 @@ fn check_config(cluster: &Cluster, scenario: &Scenario, plan: &Plan) -> CheckCon
     CheckConfig {
         voters: cluster.members.iter().map(|node| node.0).collect(),
         pre_vote_settle_ns: Some(PRE_VOTE_SETTLE_NS.max(3 * timing.election_ns) + timing.delay_ns()),
-        // It only doubles the check of the history, and takes exponential time in the writes with unknown outcomes.
-        cross_check: !plan.skips_recovery && !plan.variations.contains(&Variation::Impatient),
+        cross_check: true,
         kept_revisions: plan.cluster.retention.kept_revisions(),
         max_request_bytes: Some(plan.cluster.max_request_bytes),
         quota_bytes: scenario.quota_bytes.and_then(|quota| u64::try_from(quota).ok()),
@@ -280,159 +296,101 @@ fn usual_disk(scenario: &Scenario) -> DiskFaults {
     DiskFaults { sync, ..usual }
 }
 
-/// Connects the callbacks of the world with the checks.
-fn connect_checks(context: &RunContext, cluster: &Cluster, causes: Causes) {
-    let (run, members) = (context.clone(), cluster.clone());
-    let mut misconfigured = MisconfiguredMember::default();
-    context.world.set_observer(Box::new(move |seen| {
-        let Seen { node, observation, .. } = seen;
-        // The operator's commands and the registry for discovery report, too.
-        if !members.members.contains(node) {
-            return;
-        }
-        run.record(|| Event::Observation { node: *node, observation: observation.clone() });
-        if members.is_misconfigured(seen.node) {
-            return run.judge(misconfigured.on_own_observation(&seen.observation));
-        }
-        run.judge(misconfigured.on_other_observation(&seen.observation));
-        observe(&run, &members, seen);
-    }));
-    let (run, members) = (context.clone(), cluster.clone());
-    context.world.set_death_hook(Box::new(move |death| {
-        run.record(|| Event::Death { node: death.node, cause: death.cause.clone() });
-        members.forget_intact_log(death.node, None);
-        run.checks().on_member_exit(run.world.now_ns(), death.node.0);
-        run.judge(check_death(&run.world, death, members.is_held(death.node)));
-        run.judge(causes.check_exit(death));
-    }));
-    let (run, members) = (context.clone(), cluster.clone());
-    context.world.set_sync_hook(Box::new(move |event| {
-        if members.members.contains(&event.node) && !members.is_misconfigured(event.node) {
-            run.checks().on_disk_sync(event.node.0, event.path, event.image);
-            run.judge(members.check_synced(event.node, event.path, event.image));
-        }
-    }));
-    let members = cluster.clone();
-    context.world.add_activity_hook(Box::new(move |node, activity| match activity {
-        Activity::Removed(path) => members.forget_intact_log(node, Some(path)),
-        Activity::Renamed(path) if path.contains(KEPT) => members.forget_intact_log(node, Some(path)),
-        _ => {}
-    }));
-}
-
-/// Reports an observation to the checks.
-fn observe(run: &RunContext, cluster: &Cluster, seen: &Seen) {
-    match seen.observation {
-        Observation::Proposed { trace: None, .. }
-        | Observation::RoleChanged { .. }
-        | Observation::KeepAliveAnswered { .. }
-        | Observation::LeaseTicked { .. } => {
-            let local_ns = run.world.clock(seen.node).now_ns();
-            run.checks().on_local_clock(seen.node.0, local_ns);
-        }
-        Observation::Recovered { incarnation, .. } => {
-            run.checks().on_version(seen.node.0, cluster.has_started_older(seen.node));
-            run.judge(check_recovered_files(&run.world, cluster, seen.node));
-            cluster.delete_kept_files(seen.node);
-            // A member that has lost its data and is refused removes what that start has created.
-            let has_lost_data = run.world.atlas().damaged().contains(&seen.node);
-            let last = run.checks().disk_log(seen.node.0).and_then(|log| log.last());
-            if incarnation == 1 && has_lost_data && last.is_none_or(|last| last.index == 0) {
-                let files = run.world.disk(seen.node).durable_files();
-                run.checks().on_disk_replaced(seen.node.0, files.into_iter().collect());
-            }
-        }
-        _ => {}
-    }
-    run.check(|checks| checks.on_observation(seen.time_ns, seen.node.0, &seen.observation));
-}
-
 /// How the run of a cluster has ended.
 enum End {
     Recovered(Vec<EndState>),
-    WithoutRecovery,
     Lost(Box<Remains>),
 }
 
-/// The whole run. The error is a violation that no check of an event found.
-async fn simulate(
-    nemesis: &Nemesis,
-    causes: &Causes,
-    scenario: &Scenario,
-    plan: &Plan,
-    script: &Script,
-    era: Era<'_>,
-) -> Result<End, Violation> {
-    let Nemesis { run, cluster, usual_links, .. } = nemesis;
-    let world = &run.world;
-    let operator = era.handover().map(|handover| handover.install(run, cluster));
-    start_members(run, cluster, scenario)?;
-    let poll = Duration::from_millis((scenario.duration_ms / MAX_POLLS).max(20));
-    let _keep_alive = SimRuntime::spawn("keep alive", cluster.clone().keep_alive(poll));
-    set_conditions(nemesis, plan);
-    script.start(nemesis, &plan.steps);
-    prepare_ambushes(nemesis, &plan.faults);
-    let _nemesis = SimRuntime::spawn("nemesis", nemesis.clone().run(plan.faults.clone()));
-    for Reseed { at_ms, salt } in plan.reseeds.iter().copied() {
-        world.call_at(at_ms * 1_000_000, move |world| world.reseed(salt));
-    }
-    let mut clients = match scenario.drill.filter(|drill| drill.fits(&plan.cluster)) {
-        Some(drill) => sim_drills::drill::start(run, cluster, plan, drill),
-        None => start_clients(run, cluster, scenario, plan),
-    };
-    clients.writers.extend(operator);
-    // A stop rightly waits for a failing backup, and `stops_members` times stops without faults.
-    let causes_outages = scenario.drill.is_none() && !scenario.stops_members;
-    let monitor = backup::monitor(run.clone(), cluster.clone(), causes_outages);
-    let _backup = SimRuntime::spawn("backup monitor", monitor);
-    let mut slow_from_ns =
-        (scenario.sync_from_ms > 0).then(|| world.now_ns() + scenario.sync_from_ms * 1_000_000);
-    let mut inspections = Inspections::default();
-    while !run.is_over() {
-        world.sleep(poll).await;
-        if slow_from_ns.take_if(|from_ns| world.now_ns() >= *from_ns).is_some() {
-            cluster.members.iter().for_each(|node| world.disk(*node).set_usual(usual_disk(scenario)));
-        }
-        run.check(|checks| checks.on_time(world.now_ns()));
-        resources::check_running(run, cluster);
-        check_leader_reports(run, cluster);
-        report_outages(run, cluster);
-        inspections.poll(run, cluster);
-    }
-    run.violation().map_or(Ok(()), Err)?;
-    if matches!(era, Era::BeforeDisaster) {
-        return Ok(End::Lost(Box::new(Remains::of(run, cluster))));
-    }
-    if plan.skips_recovery {
-        return Ok(End::WithoutRecovery);
-    }
-    // Links that stay slow are reported as faults after this.
-    run.checks().on_heal(world.now_ns());
-    heal(run, cluster, *usual_links);
-    check_recovery(nemesis, causes, scenario, plan, &clients, era).await
+/// The parts of one cluster's run.
+struct Simulation<'a> {
+    nemesis: &'a Nemesis,
+    errands: &'a Errands,
+    causes: &'a Causes,
+    scenario: &'a Scenario,
+    plan: &'a Plan,
+    script: &'a Script,
+    era: Era<'a>,
+    features: Option<&'a Features>,
+    futures: Option<Arc<Futures>>,
 }
 
-/// Waits for the cluster to recover, and runs the final checks.
-async fn check_recovery(
-    Nemesis { run, cluster, .. }: &Nemesis,
-    causes: &Causes,
-    scenario: &Scenario,
-    plan: &Plan,
-    clients: &Clients,
-    era: Era<'_>,
-) -> Result<End, Violation> {
-    let end_states = recover(run, cluster, scenario, plan, clients).await?;
-    Inspections::default().poll(run, cluster);
-    causes.check_end().await?;
-    resources::check_recovered(run, cluster, clients.frozen).await?;
-    era.handover().map_or(Ok(()), |handover| handover.check_end(run, cluster))?;
-    check_final_backup(run, cluster, causes.has_diverged()).await?;
-    check_all_ready(cluster)?;
-    cluster
-        .check_logs(!scenario.stops_members || run.world.times_fired("full disk inside a checkpoint") > 0)?;
-    resources::trace_metrics(run, cluster);
-    probe_stop(run, cluster).await?;
-    Ok(End::Recovered(end_states))
+impl Simulation<'_> {
+    /// The whole run. The error is a violation that no check of an event found.
+    async fn run(self) -> Result<End, Violation> {
+        let Simulation { nemesis, scenario, plan, era, .. } = self;
+        let Nemesis { run, cluster, usual_links, .. } = nemesis;
+        let operator = era.handover().map(|handover| handover.install(run, cluster));
+        start_members(run, cluster, scenario)?;
+        let poll = Duration::from_millis((scenario.duration_ms / MAX_POLLS).max(20));
+        let _keep_alive = SimRuntime::spawn("keep alive", cluster.clone().keep_alive(poll));
+        set_conditions(nemesis, plan);
+        self.script.start(nemesis, &plan.steps);
+        prepare_ambushes(nemesis, &plan.faults, &plan.reseeds);
+        let (futures, world) = (self.futures.clone(), run.world.clone());
+        let branch = move || futures.as_ref().map(|futures| futures.fork(&world));
+        let faults = nemesis.clone().run(plan.faults.clone(), plan.reseeds.clone(), branch);
+        let _nemesis = SimRuntime::spawn("nemesis", faults);
+        let mut clients = match scenario.drill.filter(|drill| drill.fits(&plan.cluster)) {
+            Some(drill) => sim_drills::drill::start(run, cluster, plan, drill),
+            None => start_clients(run, cluster, scenario, plan),
+        };
+        clients.writers.extend(operator);
+        // A stop rightly waits for a failing backup, and `stops_members` times stops without faults.
+        let causes_outages = scenario.drill.is_none() && !scenario.stops_members;
+        let monitor = backup::monitor(run.clone(), cluster.clone(), causes_outages);
+        let _backup = SimRuntime::spawn("backup monitor", monitor);
+        self.check_during_faults(poll).await?;
+        if matches!(era, Era::BeforeDisaster) {
+            return Ok(End::Lost(Box::new(Remains::of(run, cluster))));
+        }
+        self.futures.iter().for_each(|futures| futures.end_if_uneventful(&run.world));
+        // Links that stay slow are reported as faults after this.
+        run.checks().on_heal(run.world.now_ns());
+        heal(run, cluster, *usual_links);
+        clients.writers.extend(self.errands.machines());
+        self.check_recovery(&clients).await
+    }
+
+    /// Runs the checks that need no event, until the clients and the faults stop.
+    async fn check_during_faults(&self, poll: Duration) -> Result<(), Violation> {
+        let (Nemesis { run, cluster, .. }, scenario) = (self.nemesis, self.scenario);
+        let world = &run.world;
+        let mut slow_from_ns =
+            (scenario.sync_from_ms > 0).then(|| world.now_ns() + scenario.sync_from_ms * 1_000_000);
+        let mut inspections = Inspections::default();
+        // The faults of drills and scripts cannot be changed.
+        let features = self.features.filter(|_| scenario.drill.is_none() && self.plan.steps.is_empty());
+        while !run.is_over() {
+            world.sleep(poll).await;
+            if slow_from_ns.take_if(|from_ns| world.now_ns() >= *from_ns).is_some() {
+                cluster.members.iter().for_each(|node| world.disk(*node).set_usual(usual_disk(scenario)));
+            }
+            run.check(|checks| checks.on_time(world.now_ns()));
+            resources::check_running(run, cluster);
+            check_leader_reports(run, cluster);
+            report_outages(run, cluster);
+            inspections.poll(run, cluster);
+            features.iter().for_each(|features| features.look(world));
+        }
+        run.violation().map_or(Ok(()), Err)
+    }
+
+    /// Waits for the cluster to recover, and runs the final checks.
+    async fn check_recovery(&self, clients: &Clients) -> Result<End, Violation> {
+        let (Nemesis { run, cluster, .. }, causes) = (self.nemesis, self.causes);
+        let end_states = recover(run, cluster, self.scenario, self.plan, clients).await?;
+        Inspections::default().poll(run, cluster);
+        causes.check_end().await?;
+        resources::check_recovered(run, cluster, self.plan, clients.frozen).await?;
+        self.era.handover().map_or(Ok(()), |handover| handover.check_end(run, cluster))?;
+        check_final_backup(run, cluster, causes.has_diverged()).await?;
+        check_all_ready(cluster)?;
+        reports::check_metrics(run, cluster).await?;
+        cluster.check_logs(|line| causes.explains(line))?;
+        probe_stop(run, cluster).await?;
+        Ok(End::Recovered(end_states))
+    }
 }
 
 fn set_conditions(Nemesis { run, usual_links, .. }: &Nemesis, plan: &Plan) {
@@ -491,75 +449,15 @@ fn start_members(run: &RunContext, cluster: &Cluster, scenario: &Scenario) -> Re
     Ok(())
 }
 
-/// A recovered member must not depend on bytes or file names that a power cut may still take. Spare segments
-/// and unfinished files may be lost. An unfinished or converted checkpoint would only take space.
-fn check_recovered_files(world: &World, cluster: &Cluster, node: NodeId) -> Result<(), Violation> {
-    if let Some(path) = world
-        .disk(node)
-        .files()
-        .iter()
-        .find(|path| path.ends_with("/manifest.tmp") || path.ends_with(".redb"))
-    {
-        return Err(Violation::new("raft:crash-recovery", format!("{node} recovered, but has left {path}")));
-    }
-    // An operator may have left the original of a log that it has copied to another `--wal-dir`.
-    let log_folder = cluster.flag(node, "wal-dir");
-    let is_left = |file: &str| {
-        let folder = file.split('/').next().filter(|folder| folder.starts_with("log"));
-        folder.zip(log_folder.as_ref()).is_some_and(|(folder, used)| !used.split('/').any(|it| it == folder))
-    };
-    let is_needed = |file: &String| {
-        file.ends_with("/identity") || file.ends_with(".log") && !is_left(file) || file.ends_with("/manifest")
-    };
-    // A replaced member's files are kept as they are, with any damage that a fault has done.
-    let mut kept_damaged = world.disk(node).with_hidden_rot();
-    kept_damaged.retain(|file| file.contains("/replaced-by-"));
-    let mut at_risk = world.disk(node).at_risk();
-    at_risk.retain(|file| is_needed(file) && !kept_damaged.contains(file));
-    if at_risk.is_empty() {
-        return Ok(());
-    }
-    let files = at_risk.join(", ");
-    Err(Violation::new(
-        "raft:crash-recovery",
-        format!("{node} recovered, but a power cut may still take {files}"),
-    ))
-}
-
-/// A member must not panic, and must not refuse data that no fault has damaged. An operator who holds a member judges
-/// its refusals.
-fn check_death(world: &World, death: &Death, is_held: bool) -> Result<(), Violation> {
-    let is_damaged = world.atlas().damaged().contains(&death.node);
-    match &death.cause {
-        // The member has found a bit that a fault has changed.
-        Cause::Panicked(text) if is_damaged && text.starts_with(DAMAGED_RECORD) => Ok(()),
-        Cause::Panicked(text) => {
-            let name = world.name(death.node);
-            Err(Violation::new("cluster:no-panic", format!("{name} panicked: {text}")))
-        }
-        // The member has caught a panic, to name the entry or the job, and has stopped.
-        Cause::Crashed(reason) if reason.contains(" panicked") && !is_damaged => {
-            Err(Violation::new("cluster:no-panic", format!("{} has stopped: {reason}", death.node)))
-        }
-        Cause::Crashed(reason) if reason.starts_with(OUT_OF_MEMORY) => {
-            Err(Violation::new("cluster:memory-limit", format!("{} was {reason}", death.node)))
-        }
-        Cause::Crashed(reason) if is_refusal(&death.cause) && !is_damaged && !is_held => {
-            Err(Violation::new("raft:crash-recovery", format!("{}: {reason}", death.node)))
-        }
-        _ => Ok(()),
-    }
-}
-
 /// The first violation: of an event, of the recovery, or of the final checks.
-fn first_violation(run: &RunContext, ended: Result<Option<Vec<EndState>>, Violation>) -> Option<Violation> {
-    if let Some(violation) = turns::violation(&run.world).or_else(|| run.violation()) {
+fn first_violation(run: &RunContext, ended: Result<Vec<EndState>, Violation>) -> Option<Violation> {
+    if let Some(violation) = run.violation() {
         return Some(violation);
     }
     watchdog::suspend();
     let checks = std::mem::replace(&mut *run.checks(), Checks::new(&CheckConfig::default()));
     match ended {
-        Ok(end_states) => checks.finish(&end_states?).into_iter().next(),
+        Ok(end_states) => checks.finish(&end_states).into_iter().next(),
         Err(violation) => Some(violation),
     }
 }

@@ -63,6 +63,9 @@ pub struct Verdict {
     /// The bytes that went through the network and the disks.
     #[serde(default)]
     pub moved_bytes: u64,
+    /// The blocks that the process has executed, if the verdict has features.
+    #[serde(default)]
+    pub work: u64,
     pub simulated_ms: u64,
     /// The store's revision at the end.
     pub revision: i64,
@@ -81,6 +84,9 @@ pub struct Verdict {
     pub features: Vec<Feature>,
     #[serde(default, skip_serializing_if = "Executed::is_unknown")]
     pub executed: Executed,
+    /// When it has executed them; see [`sim_world::coverage::Moments`].
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub moments: String,
     /// The checks that gave up or did not apply.
     #[serde(default)]
     pub unjudged: BTreeSet<String>,
@@ -93,7 +99,19 @@ pub struct Verdict {
     pub histogram: Histogram,
 }
 
+/// An estimate of a run's CPU time that is the same on every machine. Its unit is the time of an event of the trace.
+pub fn cost(trace_events: u64, moved_bytes: u64, work: u64) -> u64 {
+    const START: u64 = 2000;
+    const BYTES_PER_EVENT: u64 = 5000;
+    const BLOCKS_PER_EVENT: u64 = 5000;
+    START + trace_events + moved_bytes / BYTES_PER_EVENT + work / BLOCKS_PER_EVENT
+}
+
 impl Verdict {
+    pub fn cost(&self) -> u64 {
+        cost(self.trace_events, self.moved_bytes, self.work)
+    }
+
     pub fn is_good(&self) -> bool {
         self.code == GOOD
     }

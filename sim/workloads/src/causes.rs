@@ -1,4 +1,4 @@
-//! `cluster:repair-cause`: a member repairs, rebuilds, raises an alarm or exits only for a fault, and stops repairing once
+//! `cluster:repair-cause`: a member repairs, rebuilds, raises an alarm, blames something or exits only for a fault, and stops repairing once
 //! the faults have ended. Otherwise self-repair would hide the bugs that destroy data.
 
 use std::sync::{Arc, Mutex};
@@ -9,6 +9,7 @@ use etched::types::limits::SCRUB_INTERVAL_MS;
 use sim_check::{Checked, violation};
 use sim_world::{Activity, Cause, Death, NodeId, lock};
 
+use crate::cluster::LogLine;
 use crate::faults::{FaultKind, Nemesis};
 use crate::scenario::Scenario;
 
@@ -44,6 +45,38 @@ pub const REPAIRS: [(&str, Need); 12] = [
     ("the backup has lost objects", Need::Divergence),
 ];
 
+/// What makes a line of the log true.
+#[derive(Clone, Copy, Debug)]
+enum Ground {
+    /// Some member's disk has damaged its data or has failed.
+    BadDisk,
+    FullDisk,
+    ShortMemory,
+    Divergence,
+    /// A member has another cluster's flags or data.
+    OtherCluster,
+    /// Only a bug leads to it.
+    Nothing,
+}
+
+/// Parts of the messages that tell an operator what to repair.
+const DIAGNOSES: [(&str, Ground); 14] = [
+    ("check the disk", Ground::BadDisk),
+    ("is corrupt", Ground::BadDisk),
+    ("a value is lost", Ground::BadDisk),
+    ("a member has lost its data", Ground::BadDisk),
+    ("the disk is full", Ground::FullDisk),
+    ("there is not enough memory", Ground::ShortMemory),
+    ("does not fit into this member's memory", Ground::ShortMemory),
+    ("the members have different data", Ground::Divergence),
+    ("the data of this member differs", Ground::Divergence),
+    ("the backup does not restore", Ground::Divergence),
+    ("a member of another cluster tried to connect", Ground::OtherCluster),
+    ("another cluster with the same ID writes", Ground::OtherCluster),
+    ("a side job panicked", Ground::Nothing),
+    ("Raft is making no progress", Ground::Nothing),
+];
+
 #[derive(Clone)]
 pub struct Causes {
     nemesis: Nemesis,
@@ -52,6 +85,11 @@ pub struct Causes {
     /// The cluster has a quota, or the data of an earlier one with its alarms.
     may_be_full: bool,
     removes_members: bool,
+    has_other_cluster: bool,
+    /// Members may act as if their disk or memory were short.
+    has_buggify: bool,
+    /// The only faults are graceful stops.
+    only_stops: bool,
     last_repair: Arc<Mutex<Option<(NodeId, &'static str)>>>,
 }
 
@@ -65,6 +103,9 @@ impl Causes {
                 || scenario.quota_bytes.is_some()
                 || scenario.flags.contains_key("quota-backend-bytes"),
             removes_members: scenario.reconfigures || scenario.replaces_members,
+            has_other_cluster: scenario.misconfigured_member || !scenario.runbooks.is_empty(),
+            has_buggify: scenario.buggify || !scenario.buggify_sites.is_empty(),
+            only_stops: scenario.stops_members,
             last_repair: Arc::default(),
         };
         let own = causes.clone();
@@ -131,14 +172,46 @@ impl Causes {
         Ok(())
     }
 
-    /// The cluster restarts a member that has given up, so nothing else would notice.
-    pub fn check_exit(&self, Death { node, cause, time_ns, .. }: &Death) -> Checked {
-        let (Cause::Crashed(reason), Nemesis { run, cluster, .. }) = (cause, &self.nemesis) else {
-            return Ok(());
+    /// `cluster:log`: whether something in the run so far explains a line.
+    pub fn explains(&self, LogLine { level, message }: &LogLine<'_>) -> bool {
+        let (world, members) = (&self.nemesis.run.world, &self.nemesis.cluster.members);
+        if self.only_stops && *level == "error" {
+            return world.times_fired("full disk inside a checkpoint") > 0;
+        }
+        let Some((_, ground)) = DIAGNOSES.iter().find(|(part, _)| message.contains(part)) else {
+            return true;
         };
+        let has_any = |kinds: &[FaultKind]| kinds.iter().any(|kind| self.has_struck(*kind));
+        // An operator's chores damage files and mix up directories.
+        self.is_drill
+            || self.has_struck(FaultKind::Housekeeping)
+            || match ground {
+                Ground::BadDisk => {
+                    members.iter().any(|node| self.is_damaged(*node))
+                        || has_any(&[FaultKind::DiskError, FaultKind::FlipBit])
+                        || lock(&self.nemesis.struck).keys().any(|kind| kind.needs_rebuild())
+                }
+                Ground::FullDisk => {
+                    self.has_buggify || members.iter().any(|node| world.disk(*node).mishaps().was_full)
+                }
+                Ground::ShortMemory => self.has_buggify || self.has_struck(FaultKind::ShortMemory),
+                Ground::Divergence => self.has_diverged() || self.has_struck(FaultKind::FlipBit),
+                Ground::OtherCluster => self.has_other_cluster || self.removes_members,
+                Ground::Nothing => false,
+            }
+    }
+
+    /// The cluster restarts a member that has ended, so nothing else would notice.
+    pub fn check_exit(&self, Death { node, cause, time_ns, .. }: &Death) -> Checked {
+        let Nemesis { run, cluster, .. } = &self.nemesis;
         if self.is_drill || !cluster.members.contains(node) || cluster.is_misconfigured(*node) {
             return Ok(());
         }
+        let reason = match cause {
+            Cause::Crashed(reason) => reason,
+            Cause::Exited => return self.check_success(*node),
+            _ => return Ok(()),
+        };
         let disk = run.world.disk(*node).mishaps();
         let lacks_space = disk.was_full && reason.starts_with("cannot open") && reason.contains("space");
         // The operator who changes the membership judges why a member cannot join.
@@ -157,6 +230,15 @@ impl Causes {
         let is_injected = is_spoiled || injected.iter().any(|text| reason.contains(text));
         if !(disk.has_failed || is_injected || is_shut_out || lacks_space || self.is_damaged(*node)) {
             violation!(NAME, "{node} has exited without a fault of its disk: {reason}");
+        }
+        Ok(())
+    }
+
+    /// A service manager restarts no member that exits with 0, so only a stop, a removal or a replacement may lead to that.
+    fn check_success(&self, node: NodeId) -> Checked {
+        let may_be_replaced = self.is_damaged(node) || self.has_diverged();
+        if !(self.nemesis.cluster.has_stopped(node) || self.removes_members || may_be_replaced) {
+            violation!(NAME, "{node} has exited with 0, although nobody has stopped or removed it");
         }
         Ok(())
     }

@@ -11,6 +11,7 @@ pub mod faults;
 pub mod history_file;
 mod idle_streams;
 pub mod names;
+pub mod reports;
 pub mod resources;
 pub mod run_context;
 pub mod scenario;

@@ -8,6 +8,7 @@ use sim_world::{NodeId, OpenConnection};
 
 use crate::cluster::Cluster;
 use crate::run_context::RunContext;
+use crate::scenario::plan::Plan;
 
 /// Time in which the members must release what clients and faults have left. Longer than the interval of
 /// checkpoints in an idle member, than the time after which a server gives up a silent client, and than the
@@ -15,8 +16,10 @@ use crate::run_context::RunContext;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(180);
 /// Time between two checks whether the members are idle. No heartbeat interval divides it.
 const IDLE_POLL: Duration = Duration::from_millis(107);
-/// One seed of this many has an idle period.
-const IDLE_SEEDS: u64 = 8;
+/// One run of this many has a long idle period even if the short one shows no growth. It would triple the cost of a run
+/// that a search has shortened, so fewer of those have one.
+const IDLE_RUNS: u64 = 8;
+const SHORTENED_IDLE_RUNS: u64 = 40;
 /// Time after which an idle member has saved its last checkpoint, if its disk is fast.
 const SETTLE_TIME: Duration = Duration::from_secs(35);
 /// Length of the idle period after that.
@@ -63,16 +66,6 @@ fn gauges(run: &RunContext, cluster: &Cluster, node: NodeId) -> Option<Gauges> {
     Some(gauges)
 }
 
-/// Adds the members' metrics to the trace: two runs of a seed must agree on them. Zeros are left out.
-pub fn trace_metrics(run: &RunContext, cluster: &Cluster) {
-    for node in cluster.usable() {
-        let page = || cluster.node(node).map(|member| member.metrics_page().text());
-        let page = run.world.look(node, page).unwrap_or_default();
-        let metrics = page.lines().filter(|line| !line.starts_with('#') && !line.ends_with(" 0"));
-        metrics.for_each(|metric| run.world.note(node, metric));
-    }
-}
-
 /// The number of connections that other members have lost in a crash, if they have connected again since.
 fn replaced(connections: &[OpenConnection]) -> usize {
     let accepted = || connections.iter().filter(|connection| connection.is_accepted);
@@ -82,9 +75,8 @@ fn replaced(connections: &[OpenConnection]) -> usize {
 
 /// The same, with the size of what a member stores.
 fn gauges_with_storage(run: &RunContext, cluster: &Cluster, node: NodeId) -> Result<Gauges, Violation> {
-    let closed = || Violation::new("cluster:no-leak", format!("{node} is not open"));
-    let mut gauges = gauges(run, cluster, node).ok_or_else(closed)?;
-    let view = cluster.node(node).ok_or_else(closed)?.inspect();
+    let mut gauges = gauges(run, cluster, node).ok_or_else(|| closed(node))?;
+    let view = cluster.node(node).ok_or_else(|| closed(node))?.inspect();
     let removable = view.physical_records(0).count() - view.records().count();
     gauges.add("state.compacted_records", removable);
     // Depends on the size of the values. Only its growth is checked.
@@ -115,25 +107,49 @@ pub fn check_running(run: &RunContext, cluster: &Cluster) {
     }
 }
 
-/// Waits until the members have released the resources that clients and faults have left. In some seeds an
-/// idle period follows, in which no resource may grow. Disk space must return even while the `frozen` client is
+/// Waits until the members have released the resources that clients and faults have left. An idle period
+/// follows, in which no resource may grow. Disk space must return even while the `frozen` client is
 /// connected.
-pub async fn check_recovered(run: &RunContext, cluster: &Cluster, frozen: Option<NodeId>) -> Checked {
+pub async fn check_recovered(
+    run: &RunContext,
+    cluster: &Cluster,
+    plan: &Plan,
+    frozen: Option<NodeId>,
+) -> Checked {
     if let Some(frozen) = frozen {
         wait_until(run, || check_all_tables(run, cluster)).await?;
         run.world.kill(frozen);
     }
     wait_until(run, || check_all_idle(run, cluster)).await?;
-    if run.world.stream("idle period", 0).below(IDLE_SEEDS) == 0 {
+    let runs = if plan.end_ms.is_some() { SHORTENED_IDLE_RUNS } else { IDLE_RUNS };
+    if run.world.stream("idle period", run.world.now_ns()).below(runs) == 0
+        || seems_to_grow(run, cluster).await
+    {
         check_idle_period(run, cluster).await?;
-    } else {
-        unjudged::note("cluster:no-leak", "had no idle period in which to look for growth");
     }
     Ok(())
 }
 
+/// A short idle period, which shows what leaks with each heartbeat or probe. The members may not have settled yet, so only
+/// the long one decides.
+async fn seems_to_grow(run: &RunContext, cluster: &Cluster) -> bool {
+    let sample =
+        async || samples(run, cluster, |node| gauges(run, cluster, node).ok_or_else(|| closed(node))).await;
+    let (Ok(earlier), Ok(later)) = (sample().await, sample().await) else { return true };
+    check_all_growth(cluster, &earlier, &later).is_err()
+}
+
+fn check_all_growth(cluster: &Cluster, earlier: &[Vec<Gauges>], later: &[Vec<Gauges>]) -> Checked {
+    let mut members = cluster.usable().into_iter().zip(earlier.iter().zip(later));
+    members.try_for_each(|(node, (earlier, later))| check_growth(node.0, earlier, later))
+}
+
+fn closed(node: NodeId) -> Violation {
+    Violation::new("cluster:no-leak", format!("{node} is not open"))
+}
+
 /// Heartbeats go on in idle members, so one of many checks has to succeed.
-async fn wait_until(run: &RunContext, check: impl Fn() -> Checked) -> Checked {
+pub(crate) async fn wait_until(run: &RunContext, check: impl Fn() -> Checked) -> Checked {
     let deadline_ns = run.world.now_ns() + IDLE_TIMEOUT.as_nanos() as u64;
     while let Err(violation) = check() {
         if run.is_broken() {
@@ -142,8 +158,8 @@ async fn wait_until(run: &RunContext, check: impl Fn() -> Checked) -> Checked {
         if run.world.now_ns() >= deadline_ns {
             return Err(violation);
         }
-        // Garbage goes with the next checkpoint, which can be half a minute away, and each check walks all records.
-        run.world.sleep(IDLE_POLL * if violation.checker == "cluster:bounded-log" { 9 } else { 1 }).await;
+        // Garbage goes with the next checkpoint, which can be half a minute away, and the other checks walk all records.
+        run.world.sleep(IDLE_POLL * if violation.checker == "cluster:no-leak" { 1 } else { 9 }).await;
     }
     Ok(())
 }
@@ -175,10 +191,11 @@ async fn check_idle_period(run: &RunContext, cluster: &Cluster) -> Checked {
     run.world.sleep(SETTLE_TIME + Duration::from_nanos(run.timing.delay_ns())).await;
     let term = || cluster.leader().map(|leader| run.moment(leader).process.term);
     let first_term = term();
-    let earlier = samples(run, cluster).await?;
+    let sample = async || samples(run, cluster, |node| gauges_with_storage(run, cluster, node)).await;
+    let earlier = sample().await?;
     run.world.sleep(IDLE_PERIOD).await;
     wait_until(run, || check_all_idle(run, cluster)).await?;
-    let later = samples(run, cluster).await?;
+    let later = sample().await?;
     if let Some((first, last)) = first_term.zip(term())
         && last > first + IDLE_ELECTIONS
     {
@@ -189,17 +206,20 @@ async fn check_idle_period(run: &RunContext, cluster: &Cluster) -> Checked {
         unjudged::note("cluster:no-leak", "gave up because the leader changed in the idle period");
         return Ok(());
     }
-    let mut members = cluster.usable().into_iter().zip(earlier.iter().zip(&later));
-    members.try_for_each(|(node, (earlier, later))| check_growth(node.0, earlier, later))
+    check_all_growth(cluster, &earlier, &later)
 }
 
 /// Some samples of every member.
-async fn samples(run: &RunContext, cluster: &Cluster) -> Result<Vec<Vec<Gauges>>, Violation> {
+async fn samples(
+    run: &RunContext,
+    cluster: &Cluster,
+    read: impl Fn(NodeId) -> Result<Gauges, Violation>,
+) -> Result<Vec<Vec<Gauges>>, Violation> {
     let nodes = cluster.usable();
     let mut samples = vec![Vec::new(); nodes.len()];
     for pause_ms in SAMPLE_PAUSES_MS {
         for (samples, node) in samples.iter_mut().zip(&nodes) {
-            samples.push(gauges_with_storage(run, cluster, *node)?);
+            samples.push(read(*node)?);
         }
         run.world.sleep(Duration::from_millis(pause_ms)).await;
     }

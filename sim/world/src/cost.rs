@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use etched::mutants::blocks;
+use etched::mutants::blocks::{self, Kind};
 use etched::types::allocations::unowned;
 
 use super::{NodeId, World, WorldState, lock};
@@ -57,12 +57,13 @@ impl Meter {
     }
 
     pub(super) fn all_steps(&self) -> u64 {
-        blocks::steps() - self.steps
+        // Tests run worlds on several threads, which take back each other's steps.
+        blocks::steps().saturating_sub(self.steps)
     }
 
     /// Without those of blocking work.
     pub(super) fn turn_steps(&self) -> u64 {
-        self.all_steps() - (BLOCKING_STEPS.get() - self.blocking_steps)
+        self.all_steps().saturating_sub(BLOCKING_STEPS.get() - self.blocking_steps)
     }
 }
 
@@ -90,8 +91,10 @@ impl Drop for Unmetered {
 
 /// Names the block with the highest of `counts`, which are in the order of [`blocks::all`].
 pub fn busiest_block(counts: impl Iterator<Item = u64>) -> String {
-    let busiest =
-        counts.zip(blocks::all()).filter(|(_, block)| block.is_step).max_by_key(|(count, _)| *count);
+    let busiest = counts
+        .zip(blocks::all())
+        .filter(|(_, block)| block.kind == Kind::Step)
+        .max_by_key(|(count, _)| *count);
     busiest.map_or_else(String::new, |(_, it)| format!("{}:{} in {}", it.file, it.lines.start(), it.function))
 }
 
@@ -99,7 +102,8 @@ impl Turns {
     fn add(&mut self, turn: Turn) {
         if turn.steps > MAX_TURN_STEPS && self.overlong.is_none() {
             let earlier = self.earlier_counts.iter().chain(std::iter::repeat(&0));
-            let counts = blocks::counts().into_iter().zip(earlier).map(|(now, earlier)| now - earlier);
+            let counts =
+                blocks::counts().into_iter().zip(earlier).map(|(now, earlier)| now.saturating_sub(*earlier));
             self.overlong = Some((turn.clone(), busiest_block(counts)));
         }
         if self.longest.get(turn.task).is_none_or(|longest| longest.steps < turn.steps) {

@@ -20,10 +20,12 @@ mod blocking;
 mod buggify;
 mod clock;
 pub mod cost;
+pub mod coverage;
 mod disk;
 mod disturbance;
 mod driver;
 mod facts;
+pub mod fork;
 mod memory;
 mod net;
 mod node;
@@ -160,6 +162,7 @@ struct WorldState {
     moved_bytes: AtomicU64,
     turns: Mutex<cost::Turns>,
     turns_take_time: AtomicBool,
+    overlaps: Mutex<Option<coverage::Overlaps>>,
     ended: AtomicBool,
 }
 
@@ -284,6 +287,7 @@ impl World {
             moved_bytes: AtomicU64::new(0),
             turns: Mutex::default(),
             turns_take_time: AtomicBool::new(false),
+            overlaps: Mutex::default(),
             ended: AtomicBool::new(false),
             config,
         });

@@ -7,6 +7,7 @@ use std::cell::Cell;
 
 use etched::runtime::MachineMemory;
 use etched::types::allocations::owner;
+use mimalloc::MiMalloc;
 
 /// Precedes each charged block, and has its account.
 const HEAD_BYTES: usize = 8;
@@ -89,9 +90,10 @@ fn charge(account: u8, bytes: i64) {
     }
 }
 
-/// The allocator of the simulator's program. Without it, no process uses any memory.
+/// The allocator of the simulator's program, on top of the product's. Without it, no process uses any memory. It is not
+/// generic, so it is optimised with this crate.
 #[doc(hidden)]
-pub struct Accounting<A>(pub A);
+pub struct Accounting;
 
 /// The layout with a head. `None` for wider alignments, which are not charged. Hash tables have them, and the moment at
 /// which one grows depends on its random keys.
@@ -104,11 +106,11 @@ fn with_head(layout: Layout) -> Option<Layout> {
 // SAFETY: a block with a head is `HEAD_BYTES` longer and aligned to them, so its rest has the requested layout. Whether a
 // block has a head follows from its layout alone.
 #[expect(unsafe_code, reason = "an allocator")]
-unsafe impl<A: GlobalAlloc> GlobalAlloc for Accounting<A> {
+unsafe impl GlobalAlloc for Accounting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         unsafe {
-            let Some(whole) = with_head(layout) else { return self.0.alloc(layout) };
-            let head = self.0.alloc(whole);
+            let Some(whole) = with_head(layout) else { return MiMalloc.alloc(layout) };
+            let head = MiMalloc.alloc(whole);
             if head.is_null() {
                 return head;
             }
@@ -120,20 +122,20 @@ unsafe impl<A: GlobalAlloc> GlobalAlloc for Accounting<A> {
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         unsafe {
-            let Some(whole) = with_head(layout) else { return self.0.dealloc(block, layout) };
+            let Some(whole) = with_head(layout) else { return MiMalloc.dealloc(block, layout) };
             let head = block.sub(HEAD_BYTES);
             charge(head.read(), -(layout.size() as i64));
-            self.0.dealloc(head, whole);
+            MiMalloc.dealloc(head, whole);
         }
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         unsafe {
-            let Some(whole) = with_head(layout) else { return self.0.realloc(block, layout, size) };
+            let Some(whole) = with_head(layout) else { return MiMalloc.realloc(block, layout, size) };
             if with_head(Layout::from_size_align_unchecked(size, layout.align())).is_none() {
                 return std::ptr::null_mut();
             }
-            let head = self.0.realloc(block.sub(HEAD_BYTES), whole, size + HEAD_BYTES);
+            let head = MiMalloc.realloc(block.sub(HEAD_BYTES), whole, size + HEAD_BYTES);
             if head.is_null() {
                 return head;
             }

@@ -35,6 +35,14 @@ impl<R: Runtime> Node<R> {
         page
     }
 
+    /// Only the metrics of the cluster's settings and of its backup, which cost far less than the whole page.
+    #[cfg(mutants)]
+    pub fn inspect_settings_page(&self) -> Page {
+        let mut page = Page::default();
+        self.add_settings(&mut page);
+        page
+    }
+
     fn add_certificates(&self, page: &mut Page) {
         let nets = self.secure_nets();
         let help = "Unix time at which the first certificate or CRL of this kind in the flag's file expires.";

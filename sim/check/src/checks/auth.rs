@@ -85,9 +85,6 @@ impl Checks {
 
     /// `caller` is about to request a change of users or roles.
     pub fn on_auth_change(&mut self, op: OpId, caller: Caller, change: Change) {
-        if change == Change::Enable {
-            self.close_search();
-        }
         self.ledger.change_requested(op, &change);
         self.history.permissions().change_requested(op, caller, change);
     }

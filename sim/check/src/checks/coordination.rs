@@ -17,7 +17,6 @@ use crate::violation::Checked;
 impl Checks {
     /// A client is about to request the lock `name`, as operation `op`.
     pub fn on_lock_call(&mut self, op: OpId, client: u64, name: &[u8], lease: i64) -> AcquireRequest {
-        self.close_search();
         let request = self.locks.requested(op, name, lease);
         let expected = ExpectedEntries::Lock(request.key().to_vec());
         self.history.call_expecting(op, client, request.join(b""), expected);
@@ -26,7 +25,6 @@ impl Checks {
 
     /// The same without a lease. The member grants one of 60 s (etcd:E7).
     pub fn on_lock_call_without_lease(&mut self, op: OpId, client: u64, name: &[u8]) {
-        self.close_search();
         let grant = Request::LeaseGrant(pb::LeaseGrantRequest { id: 0, ttl: 60 });
         self.history.call_expecting(op, client, grant, ExpectedEntries::LockWithoutLease(name.to_vec()));
     }
@@ -52,7 +50,6 @@ impl Checks {
         lease: i64,
         value: &[u8],
     ) -> AcquireRequest {
-        self.close_search();
         let request = self.locks.requested(op, name, lease);
         let expected =
             ExpectedEntries::Campaign { key: request.key().to_vec(), value: value.to_vec(), lease };

@@ -39,7 +39,7 @@ use super::silence::{ActiveFaults, Availability, Demand, Failover, NoLeader, Req
 use super::space::Space;
 use super::violation::{Checked, Violation, violation};
 use super::watch::Watches;
-use search_window::SearchWindow;
+use search_window::SearchWindows;
 
 /// Settings of the checks.
 #[derive(Clone, Debug, Default)]
@@ -55,7 +55,7 @@ pub struct CheckConfig {
     pub max_request_bytes: Option<usize>,
     /// Storage quota of the members, if clients are to fill it.
     pub quota_bytes: Option<u64>,
-    /// Whether to check `kv:linearizability` for the first operations.
+    /// Whether to check `kv:linearizability`.
     pub cross_check: bool,
     /// Whether to check what never comes, and how long clients wait.
     pub silence: bool,
@@ -88,7 +88,7 @@ pub struct Checks {
     /// The last reading of each node's own clock, in ns.
     clocks: BTreeMap<u32, u64>,
     pre_vote: Option<PreVote>,
-    search: Option<SearchWindow>,
+    search: Option<SearchWindows>,
     faults: ActiveFaults,
     judges_silence: bool,
     /// Nodes that run the previous version.
@@ -129,7 +129,7 @@ impl Checks {
             activity: Activity::default(),
             clocks: BTreeMap::new(),
             pre_vote,
-            search: config.cross_check.then(SearchWindow::default),
+            search: config.cross_check.then(SearchWindows::default),
             faults,
             judges_silence: config.silence,
             older: BTreeSet::new(),
@@ -218,7 +218,8 @@ impl Checks {
             }
             Observation::RevisionRaised { index, revision, auth_revision } => {
                 self.history.revision_raised(*index, (*revision, *auth_revision));
-                Ok(())
+                // No request does that to the model.
+                self.search.as_mut().map_or(Ok(()), SearchWindows::close)
             }
             Observation::AlarmsChanged { index, no_space, corrupt } => {
                 self.history.alarms_changed(*index, Alarms { no_space: *no_space, corrupt: *corrupt });
@@ -256,10 +257,13 @@ impl Checks {
         self.history.applied(position, request_id, revision)?;
         let changes = self.history.take_lease_changes();
         self.ledger.applied(time_ns, position, self.history.state(), &changes);
-        if self.history.server_made_changes() {
-            self.close_search();
-        }
-        self.leases.applied(time_ns, position, request_id, revision, &changes)
+        self.leases.applied(time_ns, position, request_id, revision, &changes)?;
+        self.search_effects()
+    }
+
+    fn search_effects(&mut self) -> Checked {
+        let effects = self.history.take_effects();
+        self.search.as_mut().map_or(Ok(()), |search| search.applied(effects))
     }
 
     /// A file of `node` was synced; `image` is its whole durable content now. Call this before the member
@@ -353,24 +357,21 @@ impl Checks {
     /// A client is about to send a request with trace number `op`. Every attempt has a number of its own.
     pub fn on_call(&mut self, op: OpId, client: u64, request: Request) {
         if let Some(search) = &mut self.search {
-            search.call(op, &request);
+            search.call(op, &request, self.history.model());
         }
         self.history.call(op, client, request);
     }
 
     /// The same for write number `sequence` of a client that numbers its writes.
     pub fn on_numbered_call(&mut self, op: OpId, client: u64, sequence: u64, request: Request) {
-        self.close_search();
         let expected = ExpectedEntries::Numbered { client, sequence };
         self.history.call_expecting(op, client, request, expected);
     }
 
     /// The operation ended for its client.
     pub fn on_return(&mut self, op: OpId, outcome: Outcome) -> Checked {
-        if let Some(search) = &mut self.search {
-            search.returned(op, &outcome);
-        }
-        let checked = self.history.returned(op, outcome);
+        let searched = self.search.as_mut().map_or(Ok(()), |search| search.returned(op, &outcome));
+        let checked = self.history.returned(op, outcome).and(searched);
         self.record(checked)
     }
 
@@ -426,7 +427,7 @@ impl Checks {
         self.violations
     }
 
-    fn check_end(&self, ends: &[EndState]) -> Checked {
+    fn check_end(&mut self, ends: &[EndState]) -> Checked {
         check_convergence(ends)?;
         if let Some(end) = ends.iter().find(|end| end.revision != self.revision()) {
             violation!(
@@ -452,7 +453,7 @@ impl Checks {
         if self.search.is_none() {
             crate::unjudged::note("kv:linearizability", "did not apply");
         }
-        self.search.as_ref().map_or(Ok(()), SearchWindow::check)
+        self.search.as_mut().map_or(Ok(()), SearchWindows::finish)
     }
 
     /// The newest committed revision.
@@ -463,13 +464,6 @@ impl Checks {
     /// The history, with the model after the whole committed log.
     pub fn history(&self) -> &History {
         &self.history
-    }
-
-    /// The search models neither users, locks, numbered writes nor expired leases.
-    fn close_search(&mut self) {
-        if let Some(search) = &mut self.search {
-            search.close();
-        }
     }
 
     fn record(&mut self, checked: Checked) -> Checked {

@@ -35,6 +35,7 @@ impl Checks {
         let position = LogPosition { term: 1, leader: 1, index };
         let checked = self.history.proposed(request_id, Some(op));
         let checked = checked.and_then(|()| self.history.applied(position, Some(request_id), revision));
+        let checked = checked.and_then(|()| self.search_effects());
         self.record(checked)
     }
 }

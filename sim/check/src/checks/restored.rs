@@ -10,7 +10,6 @@ use crate::violation::Violation;
 impl Checks {
     /// The cluster begins with `first` instead of an empty store. Call this once the disks are reported.
     pub fn inherit(&mut self, first: &ModelState) {
-        self.search = None;
         self.raft.inherit(first.moment.position);
         self.history.inherit(first.moment.position.index, &first.store, &first.moment.users);
         self.leases.inherit(&first.moment);

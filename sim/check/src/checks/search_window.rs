@@ -1,85 +1,107 @@
-//! The first operations of a run, for the search of `kv:linearizability`. The search judges whole
-//! histories, so it ends with the last moment at which no operation was in flight.
+//! Cuts a run into short histories for the search of `kv:linearizability`.
+//!
+//! A window begins with the store that the log has led to. It has the operations that clients call from then on, and those
+//! in flight at its end have unknown outcomes. Only the writes that none of them explains come from the log: expiries,
+//! grants, the writes of locks, and those of earlier calls.
 
 use etched_testkit::Request;
+use etched_testkit::model::{Alarms, Model};
 
+use crate::history::Effect;
 use crate::operation::{OpId, Outcome, is_ambiguous, is_never_proposed};
 use crate::violation::Checked;
-use crate::wgl::{self, Operation};
+use crate::wgl::{self, MAX_OPERATIONS, Operation};
 
-/// Longest value that the search models.
-const MAX_VALUE_BYTES: usize = 1000;
-/// Most operations of a transaction that the search models.
-const MAX_OPS: usize = 16;
+/// The search takes exponential time in the writes with unknown outcomes.
+const MAX_UNKNOWN: usize = 4;
+/// Each window copies the store, so none begins once it is larger.
+const MAX_MODEL_SIZE: usize = 20_000;
 
-/// Whether the search would become slow: it copies and hashes the whole store at every step.
-fn is_large(request: &Request) -> bool {
-    match request {
-        Request::Put(put) => put.value.len() > MAX_VALUE_BYTES,
-        Request::Txn(txn) => txn.success.len().max(txn.failure.len()) > MAX_OPS,
-        _ => false,
-    }
+#[derive(Debug)]
+struct Window {
+    model: Model,
+    operations: Vec<(OpId, Operation)>,
+    other_writes: Vec<Request>,
+    unknown: usize,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct SearchWindow {
-    operations: Vec<(OpId, Operation)>,
+pub(super) struct SearchWindows {
+    open: Option<Window>,
     clock: u64,
-    in_flight: usize,
-    /// Number of operations at the last moment at which none was in flight.
-    complete: usize,
-    is_closed: bool,
+    /// The responses in all windows so far.
+    responses: u64,
 }
 
-impl SearchWindow {
-    /// The search does not model the next operation or change of the store, so the window ends here.
-    pub fn close(&mut self) {
-        self.is_closed = true;
-    }
-
-    pub fn call(&mut self, op: OpId, request: &Request) {
-        // The search cannot know a lease id that the server chooses.
-        let is_server_chosen = matches!(request, Request::LeaseGrant(grant) if grant.id == 0);
-        let is_full = self.operations.len() == wgl::MAX_OPERATIONS;
-        self.is_closed |= is_server_chosen || is_full || is_large(request);
-        if self.is_closed {
+impl SearchWindows {
+    /// `model` is the store after all committed entries.
+    pub fn call(&mut self, op: OpId, request: &Request, model: &Model) {
+        // The server may choose the ID of a lease, and may raise its TTL.
+        if matches!(request, Request::LeaseGrant(_)) {
             return;
         }
-        self.clock += 1;
-        self.in_flight += 1;
-        let (request, outcome) = (request.clone(), Outcome::Unknown);
-        self.operations.push((op, Operation { called: self.clock, returned: None, request, outcome }));
+        if self.open.is_none() && model.size() > MAX_MODEL_SIZE {
+            return crate::unjudged::note("kv:linearizability", "stopped once the store was large");
+        }
+        let window = self.open.get_or_insert_with(|| {
+            let mut model = model.clone();
+            // The search leaves refused writes out.
+            model.set_alarms(Alarms::default());
+            Window { model, operations: Vec::new(), other_writes: Vec::new(), unknown: 0 }
+        });
+        if window.operations.len() < MAX_OPERATIONS {
+            self.clock += 1;
+            let (request, outcome) = (request.clone(), Outcome::Unknown);
+            window.operations.push((op, Operation { called: self.clock, returned: None, request, outcome }));
+        }
     }
 
     /// An operation with an unknown outcome never returns: it may take effect at any later time.
-    pub fn returned(&mut self, op: OpId, outcome: &Outcome) {
-        let Some((_, operation)) = self.operations.iter_mut().rev().find(|(known, _)| *known == op) else {
-            return;
-        };
-        self.clock += 1;
-        self.in_flight -= 1;
-        operation.outcome = match outcome {
-            Outcome::Response(response) => Outcome::Response(response.clone().normalized()),
-            other => other.clone(),
-        };
-        let is_unknown = match outcome {
-            Outcome::Response(_) => false,
-            Outcome::Failure(failure) => is_ambiguous(failure) && !is_never_proposed(failure),
-            Outcome::Unknown => true,
-        };
-        operation.returned = (!is_unknown).then_some(self.clock);
-        if self.in_flight == 0 && !self.is_closed {
-            self.complete = self.operations.len();
+    pub fn returned(&mut self, op: OpId, outcome: &Outcome) -> Checked {
+        let Some(window) = &mut self.open else { return Ok(()) };
+        if let Some((_, operation)) = window.operations.iter_mut().rfind(|(known, _)| *known == op) {
+            self.clock += 1;
+            let is_unknown = match outcome {
+                Outcome::Response(_) => false,
+                Outcome::Failure(failure) => is_ambiguous(failure) && !is_never_proposed(failure),
+                Outcome::Unknown => true,
+            };
+            operation.returned = (!is_unknown).then_some(self.clock);
+            operation.outcome = match outcome {
+                Outcome::Response(response) => Outcome::Response(response.clone().normalized()),
+                other => other.clone(),
+            };
+            window.unknown += usize::from(is_unknown && !operation.request.is_read());
+            self.responses += u64::from(matches!(outcome, Outcome::Response(_)));
         }
+        let is_full = window.operations.len() == MAX_OPERATIONS || window.unknown == MAX_UNKNOWN;
+        if is_full { self.close() } else { Ok(()) }
     }
 
-    /// `kv:linearizability`.
-    pub fn check(&self) -> Checked {
-        let operations: Vec<Operation> =
-            self.operations[..self.complete].iter().map(|(_, operation)| operation.clone()).collect();
-        if operations.len() < 10 {
-            crate::unjudged::note("kv:linearizability", "could model fewer than ten operations");
+    /// A log entry has these effects, which no client has seen yet.
+    pub fn applied(&mut self, effects: Vec<Effect>) -> Checked {
+        let Some(window) = &mut self.open else { return Ok(()) };
+        if window.other_writes.len() + effects.len() > MAX_OPERATIONS {
+            return self.close();
         }
-        wgl::check(&operations)
+        let is_known = |op| window.operations.iter().any(|(known, _)| *known == op);
+        let others = effects.into_iter().filter(|effect| !effect.op.is_some_and(is_known));
+        window.other_writes.extend(others.map(|effect| effect.request));
+        Ok(())
+    }
+
+    /// Judges the open window. The next call begins another.
+    pub fn close(&mut self) -> Checked {
+        let Some(Window { model, operations, other_writes, .. }) = self.open.take() else { return Ok(()) };
+        let operations: Vec<Operation> = operations.into_iter().map(|(_, operation)| operation).collect();
+        wgl::check(model, &operations, &other_writes)
+    }
+
+    /// The run is over.
+    pub fn finish(&mut self) -> Checked {
+        if self.responses < 10 {
+            crate::unjudged::note("kv:linearizability", "judged fewer than ten responses");
+        }
+        self.close()
     }
 }

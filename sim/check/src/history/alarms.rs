@@ -39,7 +39,6 @@ impl History {
                 }
             }
             self.model.set_alarms(alarms);
-            self.server_made_changes = true;
         }
     }
 

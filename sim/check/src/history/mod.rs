@@ -71,6 +71,14 @@ struct Completed {
     compact_revision: i64,
 }
 
+/// A request that has changed the model.
+#[derive(Debug)]
+pub struct Effect {
+    /// The operation whose own request it is.
+    pub op: Option<OpId>,
+    pub request: Request,
+}
+
 /// The origin of a logged request.
 #[derive(Debug)]
 enum Origin {
@@ -104,7 +112,8 @@ pub struct History {
     completed: Completed,
     next_index: u64,
     replayed: u64,
-    server_made_changes: bool,
+    /// Those since [`History::take_effects`] was last called.
+    effects: Vec<Effect>,
     /// Number of revisions that automatic compaction must keep.
     kept_revisions: Option<i64>,
     max_request_bytes: Option<usize>,
@@ -126,9 +135,9 @@ impl History {
         &self.model
     }
 
-    /// Whether members changed the store without a client's request: leases expired.
-    pub fn server_made_changes(&self) -> bool {
-        self.server_made_changes
+    /// The effects of all entries replayed since the last call, in order.
+    pub(crate) fn take_effects(&mut self) -> Vec<Effect> {
+        std::mem::take(&mut self.effects)
     }
 
     /// Users and roles.
@@ -283,7 +292,10 @@ impl History {
             }
             // The client gets no response to this entry.
             let result = self.model.apply(&next);
-            self.lease_changes.extend(LeaseChange::of(&next).filter(|_| result.is_ok()));
+            if result.is_ok() {
+                self.lease_changes.extend(LeaseChange::of(&next));
+                self.effects.push(Effect { op: None, request: next });
+            }
             return Ok(());
         }
         self.replay_first_entry(op, position)
@@ -314,7 +326,10 @@ impl History {
         };
         let before = self.model.revision();
         let result = self.model.apply(&request);
-        self.lease_changes.extend(LeaseChange::of(&request).filter(|_| result.is_ok()));
+        if result.is_ok() {
+            self.lease_changes.extend(LeaseChange::of(&request));
+            self.effects.push(Effect { op: Some(op), request: request.into_owned() });
+        }
         self.client_table.remember(&call.expected, &result);
         let wrote = self.model.revision() != before;
         call.applied = Some(Applied { wrote, ..unchanged(result) });
@@ -324,7 +339,6 @@ impl History {
     /// An entry that no client requested: a tick that ends leases, or an automatic compaction.
     fn replay_own_entry(&mut self, position: LogPosition, expired: &[i64]) -> Checked {
         if let Some(revision) = self.compacted.remove(&position.index) {
-            self.server_made_changes = true;
             let newest = self.model.revision();
             if let Some(kept) = self.kept_revisions.filter(|kept| revision > newest - kept) {
                 violation!(
@@ -333,7 +347,7 @@ impl History {
                 );
             }
             let compact = pb::CompactionRequest { revision, physical: false };
-            if let Err(failure) = self.model.apply(&Request::Compact(compact)) {
+            if let Err(failure) = self.apply_own(Request::Compact(compact)) {
                 violation!(
                     "kv:correct-response",
                     "{position:?} compacts to {revision}, which must fail: {failure}"
@@ -344,13 +358,18 @@ impl History {
         let alarms = self.model.alarms();
         self.model.set_alarms(Alarms::default());
         for id in expired {
-            self.server_made_changes = true;
-            if self.model.apply(&Request::LeaseRevoke(pb::LeaseRevokeRequest { id: *id })).is_err() {
+            if self.apply_own(Request::LeaseRevoke(pb::LeaseRevokeRequest { id: *id })).is_err() {
                 violation!("lease:stays-ended", "{position:?} ends lease {id}, which does not exist");
             }
             self.lease_changes.push(LeaseChange::Ended(*id));
         }
         self.model.set_alarms(alarms);
+        Ok(())
+    }
+
+    fn apply_own(&mut self, request: Request) -> Result<(), Failure> {
+        self.model.apply(&request)?;
+        self.effects.push(Effect { op: None, request });
         Ok(())
     }
 

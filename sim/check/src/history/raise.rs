@@ -41,7 +41,6 @@ impl History {
             );
         }
         self.compacted.remove(&index);
-        self.server_made_changes = true;
         self.model.bump_revision(revision - before);
         self.permissions.raise_revision(index, auth_revision - auth_before);
         Ok(())

@@ -1,4 +1,4 @@
-//! `cluster:metrics`: the values that are known at any time. The drills judge those that need a quiet cluster.
+//! `cluster:metrics`: the values that are known at any time, or in an idle cluster. The drills judge those that need a known load.
 
 use std::ops::RangeInclusive;
 
@@ -21,12 +21,7 @@ fn at_least(series: &str, value: impl Into<f64>) -> Bound {
 /// Judges a page of the member.
 pub fn check(truth: &Truth, page: &Page) -> Checked {
     let (node, condition) = (truth.sent.node, &truth.condition);
-    for (series, allowed) in [of_state(truth), of_process(truth), of_leader(truth)].concat() {
-        let value = page.get(&series);
-        if !value.is_some_and(|value| allowed.contains(&value)) {
-            violation!("cluster:metrics", "n{node} reports {series} as {value:?}; the truth is {allowed:?}");
-        }
-    }
+    check_bounds(node, page, [of_state(truth), of_process(truth), of_leader(truth)].concat())?;
     let sums = [
         ("etcd_debugging_server_alarms", condition.alarms.len() as f64),
         ("grpc_server_handled_total", page.sum("grpc_server_started_total")),
@@ -39,6 +34,61 @@ pub fn check(truth: &Truth, page: &Page) -> Checked {
         );
     }
     Ok(())
+}
+
+fn check_bounds(node: u32, page: &Page, bounds: Vec<Bound>) -> Checked {
+    for (series, allowed) in bounds {
+        let value = page.get(&series);
+        if !value.is_some_and(|value| allowed.contains(&value)) {
+            violation!("cluster:metrics", "n{node} reports {series} as {value:?}; the truth is {allowed:?}");
+        }
+    }
+    Ok(())
+}
+
+/// What is known of a member once all faults and clients have ended.
+#[derive(Clone, Copy, Debug)]
+pub struct Idle {
+    pub keys: i64,
+    /// Its table files.
+    pub tables: usize,
+    /// Whether all members are open. A leader keeps offering its snapshot to one that is not.
+    pub is_complete: bool,
+}
+
+/// Work in progress, and complaints that end with their cause.
+const ZERO_WHEN_IDLE: [&str; 14] = [
+    "etcd_server_proposals_pending",
+    "etcd_server_snapshot_apply_in_progress_total",
+    "etcd_network_snapshot_receive_inflights_total",
+    "etcd_disk_defrag_inflight",
+    "etcd_debugging_mvcc_watch_stream_total",
+    "etcd_debugging_mvcc_watcher_total",
+    "etcd_debugging_mvcc_slow_watcher_total",
+    "etcd_debugging_mvcc_pending_events_total",
+    "etched_waits_for_disk",
+    "etched_waits_for_memory",
+    "etched_disk_wal_pending_sync_seconds",
+    "etched_storage_checkpoint_failing",
+    "etched_storage_held_bytes",
+    "etched_storage_held_memory_bytes",
+];
+
+/// Judges what else is known of an idle member. Each call that it has begun was served, refused or canceled.
+pub fn check_idle(truth: &Truth, idle: &Idle, page: &Page) -> Checked {
+    let (node, process) = (truth.sent.node, truth.sent.process);
+    let mut sums = ZERO_WHEN_IDLE.map(|name| (name, 0.0)).to_vec();
+    sums.push(("grpc_server_handled_total", page.sum("grpc_server_started_total")));
+    sums.extend(idle.is_complete.then_some(("etcd_network_snapshot_send_inflights_total", 0.0)));
+    if let Some((name, right)) = sums.into_iter().find(|(name, right)| page.sum(name) != *right) {
+        violation!("cluster:metrics", "the idle n{node} reports {} of {name}, not {right}", page.sum(name));
+    }
+    let bounds = vec![
+        exactly("etcd_debugging_mvcc_keys_total", idle.keys as f64),
+        exactly("etched_storage_tables", idle.tables as f64),
+        exactly("etcd_server_proposals_committed_total", process.applied as f64),
+    ];
+    check_bounds(node, page, bounds)
 }
 
 fn of_state(truth: &Truth) -> Vec<Bound> {

@@ -1,5 +1,8 @@
 //! The search and the check by revisions agree on every history that both can judge.
 
+use etched_proto::etcdserverpb as pb;
+use etched_testkit::model::Model;
+use etched_testkit::{Request, Response};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
@@ -34,7 +37,7 @@ fn operations(events: &[Event]) -> Vec<Operation> {
 fn clean_histories_have_an_order() {
     for seed in 0..30 {
         let events = clean(seed, 4, 300);
-        assert_eq!(wgl::check(&operations(&events)), Ok(()), "seed {seed}");
+        assert_eq!(wgl::check(Model::new(), &operations(&events), &[]), Ok(()), "seed {seed}");
     }
 }
 
@@ -64,7 +67,7 @@ fn both_checks_agree_on_swapped_responses() {
                 *old = outcome;
             }
         }
-        let (certified, searched) = (check(&events), wgl::check(&operations(&events)));
+        let (certified, searched) = (check(&events), wgl::check(Model::new(), &operations(&events), &[]));
         seen += 1;
         bad += u32::from(certified.is_err());
         assert_eq!(certified.is_err(), searched.is_err(), "seed {seed}: {certified:?}, {searched:?}");
@@ -76,20 +79,37 @@ fn both_checks_agree_on_swapped_responses() {
 fn the_facade_searches_the_window() {
     let mut checks = Checks::new(&CheckConfig { cross_check: true, ..CheckConfig::default() });
     let response = |at| {
-        use etched_proto::etcdserverpb as pb;
         let header = Some(pb::ResponseHeader { revision: at, ..Default::default() });
-        Outcome::Response(etched_testkit::Response::Range(pb::RangeResponse { header, ..Default::default() }))
+        Outcome::Response(Response::Range(pb::RangeResponse { header, ..Default::default() }))
     };
-    let get = || {
-        etched_testkit::Request::Range(etched_proto::etcdserverpb::RangeRequest {
-            key: b"k".to_vec().into(),
-            ..Default::default()
-        })
-    };
+    let get = || Request::Range(pb::RangeRequest { key: b"k".to_vec().into(), ..Default::default() });
     checks.on_call(1, 1, get());
     checks.on_return(1, response(1)).unwrap();
     checks.on_call(2, 1, get());
     assert_eq!(checks.on_return(2, response(2)).unwrap_err().checker, "kv:correct-revision");
     let verdicts: Vec<_> = checks.finish(&[]).iter().map(|violation| violation.checker).collect();
     assert_eq!(verdicts, ["kv:correct-revision", "kv:linearizability"]);
+}
+
+#[test]
+fn other_writes_take_effect_at_any_time_but_never_go_back() {
+    let put = Request::Put(pb::PutRequest { key: "k".into(), ..Default::default() });
+    let get = Request::Range(pb::RangeRequest { key: "k".into(), ..Default::default() });
+    let mut model = Model::new();
+    let before = model.apply(&get).unwrap();
+    model.apply(&put).unwrap();
+    let after = model.apply(&get).unwrap();
+    let search = |responses: [&Response; 2], other_writes: &[Request]| {
+        let read = |(response, called): (&Response, u64)| Operation {
+            called,
+            returned: Some(called + 1),
+            request: get.clone(),
+            outcome: Outcome::Response(response.clone().normalized()),
+        };
+        let reads: Vec<Operation> = responses.into_iter().zip([0, 2]).map(read).collect();
+        wgl::check(Model::new(), &reads, other_writes).is_ok()
+    };
+    let writes = [put];
+    assert!(search([&before, &after], &writes) && search([&before, &before], &writes));
+    assert!(!search([&after, &before], &writes) && !search([&before, &after], &[]));
 }

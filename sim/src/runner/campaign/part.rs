@@ -219,7 +219,7 @@ mod tests {
             limit: None,
         };
         let open = |commit: &str, scenarios: &[&str]| {
-            let build = Build { commit: commit.to_owned(), source_hash: String::new() };
+            let build = Build { version: None, commit: commit.to_owned(), source_hash: String::new() };
             Part::open(&folder, &build, None, &options(scenarios))
         };
         let mut part = open("c", &["calm"]).expect("new");

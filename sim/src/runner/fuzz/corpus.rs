@@ -6,11 +6,11 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use sim_world::coverage::read_moments;
 use sim_world::rng::{RandomStream, label_hash};
 
 use super::reach::Reach;
 use super::weighted::weighted;
-use crate::build_info::Build;
 use crate::runner::entry::Entry;
 use crate::runner::executed::Executed;
 use crate::runner::features::Feature;
@@ -25,6 +25,9 @@ pub struct Saved {
     pub cost: u64,
     #[serde(default)]
     pub executed: Executed,
+    /// When it has executed the blocks in focus, and those for which it has set a record, in ms.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub moments: BTreeMap<usize, u64>,
     #[serde(default)]
     pub probes: BTreeSet<String>,
     /// Whether the search controls its faults. Those of drills, scripts and runbooks follow from the seed.
@@ -70,7 +73,6 @@ impl Corpus {
 
     /// Reads the files that are new in the directory.
     pub fn merge(&mut self) -> Result<(), String> {
-        let current = Build::current().source_hash;
         for path in scenario_files::files_in(&self.folder, "json")? {
             if !self.files.insert(path.clone()) {
                 continue;
@@ -78,7 +80,7 @@ impl Corpus {
             // Another machine may just have retired it.
             let Ok(text) = std::fs::read(&path) else { continue };
             match serde_json::from_slice::<Saved>(&text) {
-                Ok(saved) if saved.run.build.as_ref().is_some_and(|build| build.source_hash == current) => {
+                Ok(saved) if saved.run.is_of_this_build() => {
                     self.reach.add(&saved.executed, saved.cost, saved.is_steerable);
                     self.keep(saved)
                 }
@@ -98,14 +100,17 @@ impl Corpus {
     }
 
     /// Counts what a run has reached, and keeps it if any of that is new. Returns whether it was kept.
-    pub fn add(&mut self, mut saved: Saved) -> Result<bool, String> {
-        let is_new = self.reach.add(&saved.executed, saved.cost, saved.is_steerable);
+    pub fn add(&mut self, mut saved: Saved, moments: &str) -> Result<bool, String> {
+        let records = self.reach.add(&saved.executed, saved.cost, saved.is_steerable);
         saved
             .features
             .retain(|Feature(id, _)| *self.hits.entry(*id).and_modify(|hits| *hits += 1).or_insert(1) == 1);
-        if saved.features.is_empty() && !is_new {
+        if saved.features.is_empty() && records.is_empty() {
             return Ok(false);
         }
+        let moments = read_moments(moments);
+        let moment = |block: &usize| Some((*block, *moments.get(*block).filter(|at_ms| **at_ms > 0)?));
+        saved.moments = records.iter().chain(&self.reach.focus).filter_map(moment).collect();
 
         let text = serde_json::to_string(&saved).map_err(|error| error.to_string())?;
         let path = self.folder.join(format!(
@@ -142,7 +147,7 @@ impl Corpus {
         Some((&parent.saved.run, at_ms.into()))
     }
 
-    /// A run of an allowed scenario that has executed `block`: preferably often, at little cost, and with few children.
+    /// A run of an allowed scenario that has executed `block`: preferably often, at a known time, at little cost, and with few children.
     pub fn choose_for(
         &mut self,
         block: usize,
@@ -154,7 +159,8 @@ impl Corpus {
             all.filter(|it| it.saved.executed.count(block) > 0 && is_allowed(&it.saved.run)).collect();
         let promise = |Parent { saved, children }: &Parent| {
             let yield_per_cost = saved.executed.count(block) as f64 / saved.cost.max(1) as f64;
-            yield_per_cost.sqrt() / (2 + children) as f64 * if saved.is_steerable { 1.0 } else { 0.25 }
+            let control = if saved.moments.contains_key(&block) { 4.0 } else { 1.0 };
+            yield_per_cost.sqrt() / (2 + children) as f64 * if saved.is_steerable { control } else { 0.25 }
         };
         let parent =
             parents.swap_remove(weighted(&parents.iter().map(|it| promise(it)).collect::<Vec<_>>(), random)?);
@@ -193,17 +199,18 @@ mod tests {
             features: vec![feature],
             cost: 5,
             executed: Executed::default(),
+            moments: BTreeMap::new(),
             probes: BTreeSet::new(),
             is_steerable: true,
         };
-        assert_eq!(own.add(run(1, Feature(1, 100))), Ok(true));
+        assert_eq!(own.add(run(1, Feature(1, 100)), ""), Ok(true));
         for _ in 0..99 {
-            assert_eq!(own.add(run(2, Feature(1, 200))), Ok(false));
+            assert_eq!(own.add(run(2, Feature(1, 200)), ""), Ok(false));
         }
-        assert_eq!(other.add(run(3, Feature(2, 300))), Ok(true));
+        assert_eq!(other.add(run(3, Feature(2, 300)), ""), Ok(true));
         let mut older = run(4, Feature(3, 400));
         older.run.build = None;
-        assert_eq!(other.add(older), Ok(true));
+        assert_eq!(other.add(older, ""), Ok(true));
         std::fs::write(folder.join("notes.json"), "{}").expect("written");
 
         own.merge().expect("readable");

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 use std::process::Command;
 
-use etched::mutants::blocks::Block;
+use etched::mutants::blocks::{Block, Kind};
 use sim_workloads::names;
 
 use crate::build_info;
@@ -81,8 +81,9 @@ fn blocks_at(blocks: &[Block], (path, lines): &Place) -> Vec<usize> {
     let is_below =
         |file: &str| file.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
     let in_file: Vec<usize> = (0..blocks.len()).filter(|at| is_below(blocks[*at].file)).collect();
+    let is_around = |block: &Block, line| block.kind != Kind::Outcome && block.lines.contains(line);
     let around =
-        [lines.start(), lines.end()].map(|line| in_file.iter().rfind(|at| blocks[**at].lines.contains(line)));
+        [lines.start(), lines.end()].map(|line| in_file.iter().rfind(|at| is_around(&blocks[**at], line)));
     let inside = in_file.iter().filter(|at| lines.contains(blocks[**at].lines.start()));
     inside.chain(around.into_iter().flatten()).copied().collect()
 }
@@ -140,9 +141,9 @@ mod tests {
             assert_eq!(select(spelling).as_ref(), Ok(&file));
         }
         assert!(select("src/store/wal/").expect("a directory").is_superset(&file));
-        let last = *file.last().expect("a block");
+        let last = *file.iter().rfind(|at| blocks[**at].kind != Kind::Outcome).expect("a block");
         let line = select(&format!("store/wal/open.rs:{}", blocks[last].lines.start())).expect("a line");
-        assert!(line.contains(&last) && line.len() < 4, "{line:?}");
+        assert!(line.contains(&last) && line.len() < 8, "{line:?}");
         for wrong in [
             "src/wa",
             "src/os",

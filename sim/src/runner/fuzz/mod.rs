@@ -1,12 +1,13 @@
 //! `cargo sim fuzz`: searches for failures by mutating the runs that reached something new.
 //!
-//! The search shares its time among the [starting corpus](starters), runs that aim at a rare block, and all scenarios by
+//! The search shares its time among the [starting corpus](starters), runs that aim at a rare block, most of them [futures](super::futures) of one that has reached it, and all scenarios by
 //! their `fuzz_weight`. In a scenario, it either draws a short run with dense faults, or mutates a run of the corpus
 //! around the moment of a rare feature. With the same seed, directory and number of jobs it makes the same choices,
 //! because it counts the events of runs instead of their CPU time.
 //!
 //! A search with a focus first gives a small share of its time to the [components](super::component) there.
 
+mod branch;
 mod corpus;
 mod findings;
 mod focus;
@@ -17,29 +18,33 @@ mod starters;
 mod weighted;
 
 use std::collections::VecDeque;
+use std::fmt;
 use std::path::Path;
 use std::time::Duration;
 
+use etched::mutants::Mutant;
 use sim_world::rng::RandomStream;
 
 use self::corpus::Corpus;
 use self::findings::Findings;
 use self::reach::Reach;
-use self::search::Search;
+use self::search::{Candidate, Search};
 pub use self::starters::distill;
 use super::SweepOptions;
 use super::budget::Budget;
 use super::component::Component;
-use super::process::children_cpu_ms;
+use super::entry::Entry;
+use super::futures::Outcome;
+use super::process::{SeedProcess, children_cpu_ms};
 use super::progress::Progress;
 use super::sweep::Stop;
 use super::unjudged::Unjudged;
-use super::verdict::{GOOD, VACUOUS};
+use super::verdict::{DETERMINISM, GOOD, VACUOUS, Verdict};
 
-/// Runs between two looks for files that other machines have added to the corpus.
+/// Processes between two looks for files that other machines have added to the corpus.
 const MERGE_INTERVAL: u64 = 200;
 /// The components in focus together get this fraction of the time, up to [`MAX_COMPONENT_TIME`].
-const COMPONENT_DIVISOR: u32 = 20;
+const COMPONENT_DIVISOR: u32 = 12;
 const MAX_COMPONENT_TIME: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
@@ -69,7 +74,7 @@ pub fn run(folder: &Path, options: &FuzzOptions, sweep: SweepOptions) -> Result<
     let blocks = etched::mutants::blocks::all();
     let focus = focus::select(&blocks, &options.focus, options.since.as_deref())?;
     let corpus = Corpus::open(&folder.join("corpus"), Reach::new(blocks, focus))?;
-    let (mut search, mut unjudged) = (Search::new(options, corpus, sweep.mutant)?, Unjudged::default());
+    let mut search = Search::new(options, corpus, sweep.mutant)?;
 
     println!("search {} in {}: {}", options.seed, folder.display(), search.corpus);
     // `cargo run` passes on the time of the compiler.
@@ -77,38 +82,89 @@ pub fn run(folder: &Path, options: &FuzzOptions, sweep: SweepOptions) -> Result<
     let mut findings = Findings::open(folder.join("failures"), options.shrink_limit, budget, sweep)?;
     fuzz_components(options, &search.corpus.reach, budget, &mut findings)?;
     let cpu_ms = || children_cpu_ms() - cpu_at_start;
-    let (mut running, mut progress, mut runs) = (VecDeque::new(), Progress::start(), 0_u64);
-    loop {
+    let (mut running, mut progress, mut tally) = (VecDeque::new(), Progress::start(), Tally::default());
+    for processes in 1_u64.. {
         let status =
-            format!("{runs} runs, {:.1} CPU seconds; {}; {findings}", cpu_ms() as f64 / 1e3, search.corpus);
+            format!("{tally}, {:.1} CPU seconds; {}; {findings}", cpu_ms() as f64 / 1e3, search.corpus);
         if budget.is_spent() || options.stop.at_failure && !findings.is_empty() {
             progress.clear();
-            print!("{unjudged}{}", search.corpus.reach.report(options.requires_probes));
+            print!("{}{}", tally.unjudged, search.corpus.reach.report(options.requires_probes));
             println!("{}{status}", findings.list());
-            let (code, reach) = (findings.code(runs), &search.corpus.reach);
-            let has_missed = !reach.focus.is_empty() && reach.reached_in_focus() == 0
-                || options.requires_probes && !reach.missed_probes().is_empty();
-            return Ok(if code == GOOD && has_missed { VACUOUS } else { code });
+            break;
         }
         progress.show(&status);
         // Verdicts are collected in order, so spare processes keep the cores busy behind a slow run.
         while running.len() < 2 * sweep.jobs - 1 {
             let candidate = search.next();
-            let process = candidate.entry.start(sweep.mutant, &["--features"])?;
+            let process = search.launch(&candidate, sweep.mutant)?;
             running.push_back((candidate, process));
         }
         let (candidate, process) = running.pop_front().expect("one was started");
-        let verdict = process.wait()?;
-        runs += 1;
-        unjudged.add(&verdict);
-        if search.learn(&candidate, &verdict)? {
+        if let Some((entry, verdict)) = collect(&mut search, candidate, process, sweep.mutant, &mut tally)? {
             progress.clear();
-            findings.add(candidate.entry, &verdict, runs, cpu_ms())?;
+            findings.add(entry, &verdict, tally.runs, cpu_ms())?;
         }
-        if runs.is_multiple_of(MERGE_INTERVAL) {
+        if processes.is_multiple_of(MERGE_INTERVAL) {
             search.corpus.merge()?;
         }
     }
+    let (code, reach) = (findings.code(tally.runs), &search.corpus.reach);
+    let has_missed = !reach.focus.is_empty() && reach.reached_in_focus() == 0
+        || options.requires_probes && !reach.missed_probes().is_empty();
+    Ok(if code == GOOD && has_missed { VACUOUS } else { code })
+}
+
+/// The runs of a search so far.
+#[derive(Default)]
+struct Tally {
+    runs: u64,
+    /// Those of them that were futures of another, and those futures that had a recovery.
+    forked: usize,
+    recovered: usize,
+    unjudged: Unjudged,
+}
+
+impl fmt::Display for Tally {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Tally { runs, forked, recovered, .. } = self;
+        write!(f, "{runs} runs ({forked} forked, {recovered} of those with a recovery)")
+    }
+}
+
+/// Waits for a process, and lets the search learn from it. Returns its failure.
+fn collect(
+    search: &mut Search,
+    candidate: Candidate,
+    process: SeedProcess,
+    mutant: Option<Mutant>,
+    tally: &mut Tally,
+) -> Result<Option<(Entry, Verdict)>, String> {
+    let forked = match process.wait_for_futures()? {
+        Ok(forked) => forked,
+        Err(verdict) => {
+            tally.runs += 1;
+            tally.unjudged.add(&verdict);
+            return Ok(search.learn(&candidate, &verdict)?.then_some((candidate.entry, verdict)));
+        }
+    };
+    tally.runs += forked.outcomes.len() as u64;
+    tally.forked += forked.outcomes.len();
+    for outcome in &forked.outcomes {
+        if let Outcome::Judged(verdict) = outcome {
+            tally.recovered += 1;
+            tally.unjudged.add(verdict);
+        }
+    }
+    let Some(entry) = search.learn_from_futures(&candidate, &forked)? else { return Ok(None) };
+    // Only a failure that its plan repeats from the start is of use.
+    let mut verdict = entry.start(mutant, &[])?.wait()?;
+    if let Some(Outcome::Judged(first)) = forked.outcomes.last()
+        && first.digest != verdict.digest
+    {
+        let message = format!("a forked run failed, but its plan gives another run: {}", first.message);
+        verdict = Verdict { code: DETERMINISM, checker: "determinism".to_owned(), message, ..verdict };
+    }
+    Ok(search.is_failure(&candidate, &verdict).then_some((entry, verdict)))
 }
 
 fn fuzz_components(

@@ -4,11 +4,11 @@
 use std::path::Path;
 
 use sim_drills::drill::exercise_names;
-use sim_workloads::faults::{Ambush, Draw, Event, Fault, FaultKind, Strike, TimedFault};
+use sim_workloads::faults::{Ambush, Draw, Event, Fault, FaultKind, Reseed, Strike, TimedFault};
 use sim_workloads::scenario::Scenario;
 use sim_workloads::scenario::environment::draw_plan;
 use sim_workloads::scenario::mistake::Mistake;
-use sim_workloads::scenario::plan::{self, Plan, Reseed};
+use sim_workloads::scenario::plan::{self, Plan};
 use sim_workloads::scenario::variation::Variation;
 use sim_world::rng::RandomStream;
 
@@ -81,11 +81,12 @@ impl Mutator<'_> {
         self.scenario.faults.iter().filter(|(_, mean_ms)| **mean_ms > 0).map(|(kind, _)| *kind).collect()
     }
 
-    /// A scenario that copes with a crash copes with a stall, which is much milder.
+    /// A scenario that copes with a crash copes with a stall and with an errand, which are much milder.
     fn strikes(&self) -> Vec<Strike> {
         let mut strikes: Vec<Strike> = self.kinds().into_iter().filter_map(Strike::like).collect();
         if strikes.iter().any(|strike| strike.is_crash()) {
-            strikes.extend(vec![Strike::Stall; 1 + strikes.len() / 2]);
+            let mild = 1 + strikes.len() / 2;
+            strikes.extend([Strike::Stall, Strike::Errand].repeat(mild));
             strikes.push(Strike::PowerCut);
         }
         strikes
@@ -176,7 +177,7 @@ impl Mutator<'_> {
         plan.variations.retain(|variation| variation.suits(self.scenario));
         plan.variations.extend(&self.scenario.variations);
         plan.cluster.flags.extend(self.scenario.flags.clone());
-        Plan { skips_recovery: false, ..plan }
+        plan
     }
 
     fn expects(&self, fault: &Fault) -> bool {
@@ -202,8 +203,7 @@ impl Mutator<'_> {
         if !is_steerable(self.scenario) {
             return self.shake(seed, plan);
         }
-        let strikes = self.strikes();
-        let has_ambush = !strikes.is_empty() && self.random.below(3) > 0;
+        let has_ambush = !self.strikes().is_empty() && self.random.below(3) > 0;
         // Only the parent's own run is sure to reach a rare block, and an ambush changes nothing until it strikes.
         let repeats_parent = has_ambush && self.random.below(count + 2) < 2;
         if !repeats_parent && self.random.below(3) == 0 {
@@ -217,25 +217,23 @@ impl Mutator<'_> {
         if !repeats_parent && self.scenario.buggify {
             plan.buggify_sites = self.sites_near(code);
         }
-        if has_ambush {
-            let strike = self.pick(&strikes);
-            let ambush = Ambush {
-                code: Some(code.to_owned()),
-                skip: Some(self.random.below(count.div_ceil(2).min(u32::MAX.into())) as u32),
-                times: Some(self.random.log_uniform(1, if strike == Strike::Stall { 60 } else { 10 }) as u32),
-                ..self.draw_ambush(strike, strike.is_crash() || strike == Strike::DiskError)
-            };
-            let least_ms = if matches!(strike, Strike::Isolate | Strike::Pause) { 800 } else { 20 };
-            plan.faults.insert(
-                0,
-                TimedFault {
-                    at_ms: 0,
-                    for_ms: self.random.log_uniform(least_ms, 2500),
-                    fault: Fault::Ambush(ambush),
-                },
-            );
-        }
+        plan.faults.splice(..0, self.ambush_at(code, count.div_ceil(2), 2500).filter(|_| has_ambush));
         (seed, plan)
+    }
+
+    /// An ambush that waits for the block `code` from the start of the run, and lets it pass fewer than `skips` times.
+    /// Its faults last at most `longest_ms`, or as long as an election takes. `None` if the scenario allows none.
+    pub(super) fn ambush_at(&mut self, code: &str, skips: u64, longest_ms: u64) -> Option<TimedFault> {
+        let strike = *self.random.pick(&self.strikes())?;
+        let ambush = Ambush {
+            code: Some(code.to_owned()),
+            skip: Some(self.random.below(skips.min(u32::MAX.into())) as u32),
+            times: Some(self.random.log_uniform(1, if strike == Strike::Stall { 60 } else { 10 }) as u32),
+            ..self.draw_ambush(strike, strike.is_crash() || strike == Strike::DiskError)
+        };
+        let least_ms = if matches!(strike, Strike::Isolate | Strike::Pause) { 800 } else { 20 };
+        let for_ms = self.random.log_uniform(least_ms, longest_ms.max(least_ms));
+        Some(TimedFault { at_ms: 0, for_ms, fault: Fault::Ambush(ambush) })
     }
 
     /// Half of the buggify sites in the directory of `code`. Few seeds activate several of them together.
@@ -299,7 +297,7 @@ impl Mutator<'_> {
     }
 
     /// Adds a burst of faults from `at_ms` on.
-    fn add_faults(&mut self, plan: &mut Plan, mut at_ms: u64) {
+    pub(super) fn add_faults(&mut self, plan: &mut Plan, mut at_ms: u64) {
         for _ in 0..self.random.between(1, 3) {
             at_ms += self.random.log_uniform(1, 500) - 1;
             let kind = self.pick(&self.kinds());

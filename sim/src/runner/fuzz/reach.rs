@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use etched::mutants::blocks::Block;
+use etched::mutants::blocks::{Block, Kind};
 use sim_world::rng::RandomStream;
 
 use super::weighted::weighted;
@@ -36,23 +36,29 @@ impl Reach {
         Reach { efforts: vec![Effort::default(); blocks.len()], blocks, focus, probes: BTreeSet::new() }
     }
 
-    /// Counts a run. Returns whether it is the first or by far the cheapest to execute a block, or has executed one in
-    /// focus more often than any other.
-    pub fn add(&mut self, executed: &Executed, cost: u64, is_steerable: bool) -> bool {
-        let mut is_new = false;
+    /// Counts a run. Returns the blocks that it is the first or by far the cheapest to execute, and those in focus that it
+    /// has executed more often than any other.
+    pub fn add(&mut self, executed: &Executed, cost: u64, is_steerable: bool) -> Vec<usize> {
+        let mut records = Vec::new();
         for block in executed.blocks().take_while(|block| *block < self.blocks.len()) {
             let effort = &mut self.efforts[block];
             effort.spent += cost;
             let cheapest = &mut effort.cheapest[usize::from(is_steerable)];
             if cheapest.is_none_or(|cheapest| cost < cheapest * 2 / 3) {
-                (*cheapest, is_new) = (Some(cost), true);
+                *cheapest = Some(cost);
+                records.push(block);
             }
         }
         for block in &self.focus {
             let (most, count) = (&mut self.efforts[*block].most, executed.count(*block));
-            (*most, is_new) = (count.max(*most), is_new || count > *most);
+            records.extend((count > std::mem::replace(most, count.max(*most))).then_some(*block));
         }
-        is_new
+        records
+    }
+
+    /// The blocks that some run has executed.
+    pub fn known(&self) -> Executed {
+        Executed::from_counts(&self.efforts.iter().map(|effort| effort.spent).collect::<Vec<_>>())
     }
 
     /// The share of the focus that a run has executed, of the part that any run has.
@@ -65,17 +71,24 @@ impl Reach {
         self.focus.iter().filter(|block| self.efforts[**block].spent > 0).count()
     }
 
-    /// A reached block to aim at. As in FairFuzz (ASE 2018), those that few runs execute are preferred.
+    /// A reached block to aim at.
     pub fn choose(&self, random: &mut RandomStream) -> Option<usize> {
-        let is_steerable = |block: &usize| self.efforts[*block].cheapest[1].is_some();
         let candidates: Vec<usize> = match self.focus.is_empty() {
-            true => (0..self.efforts.len()).filter(is_steerable).collect(),
+            true => (0..self.efforts.len()).filter(|block| self.is_steerable(*block)).collect(),
             false => self.focus.iter().copied().filter(|block| self.efforts[*block].spent > 0).collect(),
         };
+        self.choose_among(&candidates, random)
+    }
+
+    /// One of these reached blocks. As in FairFuzz (ASE 2018), those that few runs execute are preferred.
+    pub fn choose_among(&self, candidates: &[usize], random: &mut RandomStream) -> Option<usize> {
         // A drill does much the same with every seed.
-        let weight =
-            |block: &usize| if is_steerable(block) { 4.0 } else { 1.0 } / self.efforts[*block].spent as f64;
+        let weight = |block: &usize| if self.is_steerable(*block) { 4.0 } else { 1.0 } / self.efforts[*block].spent as f64;
         Some(candidates[weighted(&candidates.iter().map(weight).collect::<Vec<_>>(), random)?])
+    }
+
+    fn is_steerable(&self, block: usize) -> bool {
+        self.efforts[block].cheapest[1].is_some()
     }
 
     /// Counts a run that aimed at `block`, so that one that is hard to reach again does not get all runs.
@@ -100,25 +113,55 @@ impl Reach {
         let listed = probes.iter().filter(|_| lists_probes || !self.focus.is_empty());
         let mut text: String =
             listed.map(|(file, text)| format!("  probe not hit: {file}: {text}\n")).collect();
-        let missed = self.focus.iter().filter(|block| self.efforts[**block].spent == 0);
-        let missed = executed::list(missed.map(|block| &self.blocks[*block]));
-        text.extend(missed.iter().take(LISTED).map(|block| format!("  not executed: {block}\n")));
-        text.extend((missed.len() > LISTED).then(|| format!("  and {} more\n", missed.len() - LISTED)));
-        let (reached, all, place) = match self.focus.len() {
-            0 => (self.efforts.iter().filter(|effort| effort.spent > 0).count(), self.blocks.len(), "src/"),
-            all => (self.reached_in_focus(), all, "focus"),
+        let (in_focus, place): (Vec<usize>, _) = match self.focus.is_empty() {
+            true => ((0..self.blocks.len()).collect(), "src/"),
+            false => (self.focus.iter().copied().collect(), "focus"),
         };
+        let (outcomes, code): (Vec<usize>, Vec<usize>) =
+            in_focus.into_iter().partition(|block| self.blocks[*block].kind == Kind::Outcome);
+        let is_missed = |block: &&usize| self.efforts[**block].spent == 0;
+        if !self.focus.is_empty() {
+            let missed = executed::list(code.iter().filter(is_missed).map(|block| &self.blocks[*block]));
+            text += &listing(missed.iter().map(|block| format!("not executed: {block}")).collect());
+            text += &listing(
+                outcomes.iter().filter(is_missed).filter_map(|it| self.describe_missed(*it)).collect(),
+            );
+        }
+        let reached =
+            |all: &[usize]| format!("{} of {}", all.len() - all.iter().filter(is_missed).count(), all.len());
         text + &format!(
-            "executed {reached} of {all} blocks in {place}; {} coverage probes were not hit\n",
+            "executed {} blocks in {place}, and {} outcomes of conditions; {} coverage probes were not hit\n",
+            reached(&code),
+            reached(&outcomes),
             probes.len()
         )
     }
+
+    /// A line for an outcome that a condition has never had although it was evaluated. Of a comparison, only equality is
+    /// worth one, because many can never be less or greater.
+    fn describe_missed(&self, outcome: usize) -> Option<String> {
+        let Block { file, lines, function, .. } = &self.blocks[outcome];
+        let (function, name) = function.rsplit_once("::")?;
+        let others = match name {
+            "false" => [outcome + 1; 2],
+            "true" => [outcome - 1; 2],
+            "equal" => [outcome - 1, outcome + 1],
+            _ => return None,
+        };
+        let was_evaluated = others.iter().any(|other| self.efforts[*other].spent > 0);
+        was_evaluated.then(|| format!("never {name}: {file}:{} in {function}", lines.start()))
+    }
+}
+
+fn listing(lines: Vec<String>) -> String {
+    let rest = (lines.len() > LISTED).then(|| format!("and {} more", lines.len() - LISTED));
+    lines.into_iter().take(LISTED).chain(rest).map(|line| format!("  {line}\n")).collect()
 }
 
 #[test]
 fn the_aim_is_the_rare_block_in_focus() {
     let mut reach = Reach::new(etched::mutants::blocks::all(), BTreeSet::from([0, 1, 2]));
-    let mut add = |counts: &[u64], cost| reach.add(&Executed::from_counts(counts), cost, true);
+    let mut add = |counts: &[u64], cost| !reach.add(&Executed::from_counts(counts), cost, true).is_empty();
     assert!(add(&[1, 1, 0, 1], 10) && !add(&[1], 1_000_000) && add(&[1], 5) && add(&[2], 10));
     assert!(!add(&[0, 0, 0, 9], 10), "counts matter only in focus");
     let mut random = RandomStream::new(1, "test", 0, 0, 0);

@@ -1,6 +1,6 @@
 //! Chooses the next run, and learns from its verdict.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 use etched::mutants::Mutant;
@@ -14,14 +14,17 @@ use super::mutate::{Mutator, is_steerable};
 use super::starters::{self, Starter};
 use crate::runner::entry::Entry;
 use crate::runner::features::{Feature, feature_id};
+use crate::runner::futures::{Forked, Future, Futures, Outcome};
+use crate::runner::process::SeedProcess;
 use crate::runner::summary::is_expected;
 use crate::runner::verdict::Verdict;
 use crate::scenario_files;
 
-/// The cost of a process and its start, in events of a trace.
-const START_COST: u64 = 2000;
-/// Moving this many bytes takes about as long as an event.
-const BYTES_PER_EVENT: u64 = 5000;
+/// The futures of one run, and the cost of forking one.
+const FUTURES: usize = 16;
+const FORK_COST: u64 = 300;
+/// The futures of a run aim at the blocks that it has executed within this time.
+const BRANCH_WINDOW_MS: u64 = 300;
 /// What a run is assumed to cost until it has ended.
 const ASSUMED_COST: u64 = 20_000;
 /// A scenario's first runs are drawn, so that its corpus begins with some variety.
@@ -64,6 +67,8 @@ pub struct Candidate {
     block: Option<usize>,
     /// The file in which another build has saved it.
     replaces: Option<PathBuf>,
+    /// If it branches: its futures, each with the block at which it aims.
+    futures: Vec<(Future, usize)>,
 }
 
 struct Target {
@@ -151,7 +156,7 @@ impl Search {
 
     fn candidate(&self, target: usize, source: Source, (seed, plan): (u64, Plan)) -> Candidate {
         let entry = Entry { seed, plan, ..self.targets[target].template.clone() };
-        Candidate { entry, target, source, block: None, replaces: None }
+        Candidate { entry, target, source, block: None, replaces: None, futures: Vec::new() }
     }
 
     fn mutator(&mut self, scenario: &str) -> (usize, Mutator<'_>) {
@@ -183,9 +188,31 @@ impl Search {
         let is_allowed = |run: &Entry| self.targets.iter().any(|target| target.has(run));
         let parent = self.corpus.choose_for(block, is_allowed, &mut self.random)?;
         let (run, count) = (parent.run.clone(), parent.executed.count(block));
+        // Lasting conditions need the full length of their seed.
+        let may_branch = parent.is_steerable && run.plan.environment == Default::default();
+        if let Some(&at_ms) = parent.moments.get(&block).filter(|_| may_branch && self.random.below(3) > 0) {
+            let is_near =
+                |(_, other_ms): &(&usize, &u64)| (at_ms..=at_ms + BRANCH_WINDOW_MS).contains(other_ms);
+            let near = parent.moments.iter().filter(is_near).map(|(block, _)| *block).collect();
+            return Some(self.branch(run, at_ms, block, near));
+        }
         let (target, mut mutator) = self.mutator(&run.scenario);
         let run = mutator.aim(run.seed, run.plan, &name, count);
         Some(Candidate { block: Some(block), ..self.candidate(target, Source::Aimed, run) })
+    }
+
+    /// Futures of a run that has executed the block `first` at `at_ms`, and the `near` ones soon after.
+    fn branch(&mut self, run: Entry, at_ms: u64, first: usize, mut near: Vec<usize>) -> Candidate {
+        let reach = &self.corpus.reach;
+        near.retain(|block| reach.focus.is_empty() || reach.focus.contains(block));
+        let mut choose =
+            |number: usize| reach.choose_among(&near, &mut self.random).filter(|_| !number.is_multiple_of(4));
+        let blocks: Vec<usize> = (0..FUTURES).map(|number| choose(number).unwrap_or(first)).collect();
+        let names: Vec<String> = blocks.iter().map(|block| reach.blocks[*block].name()).collect();
+        let (target, mut mutator) = self.mutator(&run.scenario);
+        let trunk = mutator.trunk(run.plan, at_ms);
+        let futures = names.iter().map(|name| mutator.future(&trunk, name)).zip(blocks).collect();
+        Candidate { block: Some(first), futures, ..self.candidate(target, Source::Aimed, (run.seed, trunk)) }
     }
 
     /// The next run of the scenario that is furthest behind its share.
@@ -215,19 +242,18 @@ impl Search {
         Candidate { replaces, ..self.candidate(position, Source::Broad, run) }
     }
 
-    /// Returns whether the run is a failure.
+    pub fn launch(&self, candidate: &Candidate, mutant: Option<Mutant>) -> Result<SeedProcess, String> {
+        if candidate.futures.is_empty() {
+            return candidate.entry.start(mutant, &["--features"]);
+        }
+        let list = candidate.futures.iter().map(|(future, _)| future.clone()).collect();
+        candidate.entry.start_futures(mutant, &Futures::new(list, self.corpus.reach.known()))
+    }
+
+    /// Learns from a run that has not forked. Returns whether it is a failure.
     pub fn learn(&mut self, candidate: &Candidate, verdict: &Verdict) -> Result<bool, String> {
-        let target = &mut self.targets[candidate.target];
-        let cost = START_COST + verdict.trace_events + verdict.moved_bytes / BYTES_PER_EVENT;
-        let saved = Saved {
-            run: candidate.entry.clone(),
-            features: features(&candidate.entry.plan, verdict),
-            cost,
-            executed: verdict.executed.clone(),
-            probes: verdict.marks.keys().cloned().collect(),
-            is_steerable: is_steerable(&target.scenario),
-        };
-        let is_new = verdict.is_good() && self.corpus.add(saved)?;
+        let is_new = self.keep(candidate.target, candidate.entry.clone(), verdict)?;
+        let (target, cost) = (&mut self.targets[candidate.target], verdict.cost());
         let spent = &mut self.spent[candidate.source as usize];
         *spent = *spent - ASSUMED_COST + cost;
         candidate.block.into_iter().for_each(|block| self.corpus.reach.charge(block, cost));
@@ -241,7 +267,54 @@ impl Search {
             // Another machine may have been first.
             let _ = std::fs::remove_file(path);
         }
-        Ok(!verdict.is_good() && !is_expected(&target.scenario, verdict))
+        Ok(self.is_failure(candidate, verdict))
+    }
+
+    pub fn is_failure(&self, candidate: &Candidate, verdict: &Verdict) -> bool {
+        !verdict.is_good() && !is_expected(&self.targets[candidate.target].scenario, verdict)
+    }
+
+    /// Learns from the futures of a run. Returns the last one if it has failed or crashed.
+    pub fn learn_from_futures(
+        &mut self,
+        candidate: &Candidate,
+        forked: &Forked,
+    ) -> Result<Option<Entry>, String> {
+        let (mut spent, mut failed) = (forked.cost, None);
+        for ((future, block), outcome) in candidate.futures.iter().zip(&forked.outcomes) {
+            let entry = || Entry { plan: future.plan(&candidate.entry.plan), ..candidate.entry.clone() };
+            let whole_cost = match outcome {
+                Outcome::Uneventful { cost } => *cost,
+                Outcome::Judged(verdict) if verdict.is_good() => {
+                    self.keep(candidate.target, entry(), verdict)?;
+                    verdict.cost()
+                }
+                Outcome::Judged(_) | Outcome::Crashed => {
+                    failed = Some(entry());
+                    forked.cost
+                }
+            };
+            let cost = FORK_COST + whole_cost - forked.cost;
+            self.corpus.reach.charge(*block, cost);
+            spent += cost;
+        }
+        let total = &mut self.spent[candidate.source as usize];
+        *total = *total - ASSUMED_COST + spent;
+        Ok(failed)
+    }
+
+    /// Adds a run to the corpus if it has passed and has reached something new, which is the result.
+    fn keep(&mut self, target: usize, run: Entry, verdict: &Verdict) -> Result<bool, String> {
+        let saved = Saved {
+            features: features(&run.plan, verdict),
+            run,
+            cost: verdict.cost(),
+            executed: verdict.executed.clone(),
+            moments: BTreeMap::new(),
+            probes: verdict.marks.keys().cloned().collect(),
+            is_steerable: is_steerable(&self.targets[target].scenario),
+        };
+        Ok(verdict.is_good() && self.corpus.add(saved, &verdict.moments)?)
     }
 }
 

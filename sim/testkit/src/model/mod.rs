@@ -9,9 +9,9 @@ mod restore;
 mod txn;
 
 use std::collections::BTreeMap;
-use std::hash::{Hash, Hasher};
 use std::ops::Bound;
 
+use bytes::Bytes;
 use etched_proto::etcdserverpb as pb;
 use etched_proto::mvccpb;
 
@@ -20,13 +20,13 @@ use crate::{Failure, Request, Response};
 pub use alarms::Alarms;
 
 /// One version of a key; a tombstone has version 0.
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq)]
 struct Version {
     create_revision: i64,
     mod_revision: i64,
     version: i64,
     lease: i64,
-    value: Vec<u8>,
+    value: Bytes,
 }
 
 /// One change of a revision, as a watcher with `prev_kv` sees it.
@@ -49,6 +49,15 @@ pub struct Model {
     leases: BTreeMap<i64, i64>,
     changes: BTreeMap<i64, Vec<Change>>,
     alarms: Alarms,
+}
+
+/// The parts of a [`Model`] that one request may change, as they were before it.
+#[derive(Clone, Copy, Debug)]
+pub struct Undo {
+    revision: i64,
+    compact_revision: i64,
+    /// The lease of a grant or a revocation, with its TTL if it existed.
+    lease: Option<(i64, Option<i64>)>,
 }
 
 impl Default for Model {
@@ -105,14 +114,32 @@ impl Model {
         self.changes.range(range).map(|(revision, changes)| (*revision, changes.as_slice()))
     }
 
-    /// A hash of everything, history included.
-    pub fn fingerprint(&self) -> u64 {
-        let mut hash = Fnv::default();
-        self.revision.hash(&mut hash);
-        self.compact_revision.hash(&mut hash);
-        self.keys.hash(&mut hash);
-        self.leases.hash(&mut hash);
-        hash.finish()
+    /// The number of keys, revisions and leases, with which the cost of a copy grows.
+    pub fn size(&self) -> usize {
+        self.keys.len() + self.changes.len() + self.leases.len()
+    }
+
+    /// What it takes to undo `request`, which is about to be applied.
+    pub fn before(&self, request: &Request) -> Undo {
+        let lease = match request {
+            Request::LeaseGrant(pb::LeaseGrantRequest { id, .. })
+            | Request::LeaseRevoke(pb::LeaseRevokeRequest { id }) => {
+                Some((*id, self.leases.get(id).copied()))
+            }
+            _ => None,
+        };
+        Undo { revision: self.revision, compact_revision: self.compact_revision, lease }
+    }
+
+    /// Takes back the last request.
+    pub fn undo(&mut self, undo: Undo) {
+        (self.revision, self.compact_revision) = (undo.revision, undo.compact_revision);
+        self.roll_back();
+        match undo.lease {
+            Some((id, Some(ttl))) => _ = self.leases.insert(id, ttl),
+            Some((id, None)) => _ = self.leases.remove(&id),
+            None => {}
+        }
     }
 
     /// Carries out `request`. An error changes nothing.
@@ -220,7 +247,7 @@ impl Model {
         if (put.ignore_value || put.ignore_lease) && before.is_none() {
             return Err(errors::key_not_found());
         }
-        let (mut value, mut lease) = (put.value.to_vec(), put.lease);
+        let (mut value, mut lease) = (Bytes::copy_from_slice(&put.value), put.lease);
         if let Some(before) = &before {
             if put.ignore_value {
                 value = before.value.clone();
@@ -251,7 +278,7 @@ impl Model {
     }
 
     /// Adds a version in the revision of the current request; `None` is a tombstone.
-    fn write(&mut self, key: &[u8], put: Option<(Vec<u8>, i64)>) {
+    fn write(&mut self, key: &[u8], put: Option<(Bytes, i64)>) {
         let revision = self.revision + 1;
         let prev_kv = self.live(key, &[], self.revision).pop();
         let before = self.newest(key).cloned();
@@ -261,7 +288,7 @@ impl Model {
                 mod_revision: revision,
                 version: 0,
                 lease: 0,
-                value: Vec::new(),
+                value: Bytes::new(),
             },
             Some((value, lease)) => Version {
                 create_revision: before.as_ref().map_or(revision, |before| before.create_revision),
@@ -304,7 +331,7 @@ impl Version {
             create_revision: self.create_revision,
             mod_revision: self.mod_revision,
             version: self.version,
-            value: self.value.clone().into(),
+            value: self.value.clone(),
             lease: self.lease,
         }
     }
@@ -312,25 +339,4 @@ impl Version {
 
 fn header(revision: i64) -> Option<pb::ResponseHeader> {
     Some(pb::ResponseHeader { revision, ..Default::default() })
-}
-
-/// FNV-1a: the same in every process.
-struct Fnv(u64);
-
-impl Default for Fnv {
-    fn default() -> Self {
-        Fnv(0xcbf2_9ce4_8422_2325)
-    }
-}
-
-impl Hasher for Fnv {
-    fn finish(&self) -> u64 {
-        self.0
-    }
-
-    fn write(&mut self, bytes: &[u8]) {
-        for byte in bytes {
-            self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
-        }
-    }
 }

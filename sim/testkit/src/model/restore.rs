@@ -28,7 +28,7 @@ impl Model {
             mod_revision: self.revision,
             version: 0,
             lease: 0,
-            value: Vec::new(),
+            value: Default::default(),
         };
         self.keys.entry(Vec::new()).or_default().push(marker);
     }

@@ -21,6 +21,7 @@ pub mod transport;
 mod v2;
 pub mod watcher;
 
+pub use operator::errands::Errands;
 use operator::{backup, downgrader, maintenance, member_replacer, stop_drill};
 use operator::{certificate_rotator, chain_tester, expiry_tester, file_tester, reconfigurer, token_tester};
 

@@ -123,9 +123,11 @@ impl Monitor {
         let Ok(http) = HttpClient::connect(&net, &address, version, WINDOW_BYTES).await else {
             return Ok(None);
         };
-        let before = self.look(member);
+        let before = look(&self.run, &self.cluster, member);
         let Ok(reply) = http.fetch(probe.request()).await else { return Ok(None) };
-        let truth = before.zip(self.look(member)).and_then(|(before, after)| Truth::between(before, after));
+        let truth = before
+            .zip(look(&self.run, &self.cluster, member))
+            .and_then(|(before, after)| Truth::between(before, after));
         // The metrics port learns of the open member a moment after the simulator.
         let is_starting = !is_serving && reply.text() == "the member is starting\n";
         if let Some(truth) = truth.filter(|_| !is_starting) {
@@ -197,33 +199,33 @@ impl Monitor {
             }
         }
     }
+}
 
-    /// The member now, if it is open.
-    fn look(&self, member: NodeId) -> Option<(Moment, Condition)> {
-        let open = self.cluster.node(member)?;
-        let (view, config) = (open.inspect(), open.config());
-        let members = view.members();
-        let condition = self.run.world.look(member, || Condition {
-            alarms: view.alarms().iter().map(|alarm| (alarm.kind.0, alarm.member)).collect(),
-            members: members.iter().map(|member| member.id).collect(),
-            is_learner: members.iter().any(|member| member.id == open.member_id() && member.is_learner),
-            is_excluded: open.has_diverged(),
-            is_stopping: open.is_stopping(),
-            is_stalled: open.inspect_stall(),
-            has_contact: open.has_leader(),
-            revision: view.revision(),
-            compact_revision: view.compact_revision(),
-            auth_revision: view.auth().revision(),
-            has_auth: view.auth().is_enabled(),
-            size_bytes: view.size_bytes(),
-            quota_bytes: config.quota_bytes,
-            certificates: ["cert-file", "peer-cert-file"]
-                .into_iter()
-                .filter_map(|flag| Some((flag, expiry(&self.cluster.flag(member, flag)?)?)))
-                .collect(),
-        });
-        Some((self.run.moment(member), condition))
-    }
+/// The member now, if it is open.
+pub(crate) fn look(run: &RunContext, cluster: &Cluster, member: NodeId) -> Option<(Moment, Condition)> {
+    let open = cluster.node(member)?;
+    let (view, config) = (open.inspect(), open.config());
+    let members = view.members();
+    let condition = run.world.look(member, || Condition {
+        alarms: view.alarms().iter().map(|alarm| (alarm.kind.0, alarm.member)).collect(),
+        members: members.iter().map(|member| member.id).collect(),
+        is_learner: members.iter().any(|member| member.id == open.member_id() && member.is_learner),
+        is_excluded: open.has_diverged(),
+        is_stopping: open.is_stopping(),
+        is_stalled: open.inspect_stall(),
+        has_contact: open.has_leader(),
+        revision: view.revision(),
+        compact_revision: view.compact_revision(),
+        auth_revision: view.auth().revision(),
+        has_auth: view.auth().is_enabled(),
+        size_bytes: view.size_bytes(),
+        quota_bytes: config.quota_bytes,
+        certificates: ["cert-file", "peer-cert-file"]
+            .into_iter()
+            .filter_map(|flag| Some((flag, expiry(&cluster.flag(member, flag)?)?)))
+            .collect(),
+    });
+    Some((run.moment(member), condition))
 }
 
 impl Probe {

@@ -151,8 +151,8 @@ impl Session {
 
     /// The connection to the member in use. If it cannot be made, the next member is used from now on.
     pub async fn connect(&mut self) -> Option<Channel> {
-        // The unanswered request may have filled the TCP window. If the machine has lost power since, no more data is
-        // sent that could draw a reset. A real client finds out by its keepalive pings.
+        // The unanswered request may have filled the TCP window. If the machine has lost power since, the next
+        // zero-window probe may be minutes away. A real client finds out sooner by its keepalive pings.
         let (member, process) = self.process();
         if self.unanswered_by.take_if(|silent| silent.0 == member && silent.1 != process).is_some() {
             self.disconnect();

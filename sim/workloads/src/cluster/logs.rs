@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::future::pending;
 
+use etched::node::api::Status;
 use etched::runtime::WallTime;
 use serde_json::Value;
 use sim_check::{Checked, violation};
@@ -25,6 +26,17 @@ const NEWER: &str = "etcd-2025-09-02T12-00-00.000.log";
 const FOREIGN: &str = "etcd-notes.log";
 /// Parts of the run's passwords, of their hashes, of signed tokens, of private keys and of the backup's key.
 const SECRETS: [&str; 5] = ["secret of", "$2a$", "eyJ", "PRIVATE KEY", "0123456789abcde"];
+
+/// The beginnings of a complaint, and of the line that ends it.
+const COMPLAINTS: [(&str, &str); 2] = [
+    ("a log sync is stalled", "the disk is responding again"),
+    ("there is not enough memory to apply", "memory is available again"),
+];
+
+pub struct LogLine<'a> {
+    pub level: &'a str,
+    pub message: &'a str,
+}
 
 /// What a member's log files hold.
 struct Logged {
@@ -76,9 +88,14 @@ impl Logs {
         flags.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
     }
 
-    /// Judges the log of the running member `id`. Only a run with faults may have errors in it.
-    pub fn check(&self, node: NodeId, id: u64, had_faults: bool) -> Checked {
-        let (Logged { text, has_beginning }, mut started) = (self.read(node)?, Value::Null);
+    /// Judges the log of a recovered member with this ID and status. Each line must be `founded` on something that has happened.
+    pub fn check(
+        &self,
+        node: NodeId,
+        (id, status): (u64, &Status),
+        is_founded: impl Fn(&LogLine<'_>) -> bool,
+    ) -> Checked {
+        let (Logged { text, has_beginning }, mut lines) = (self.read(node)?, Vec::new());
         for line in text.lines() {
             let fields: Value = serde_json::from_str(line).unwrap_or_default();
             let field = |name: &str| fields[name].as_str().unwrap_or_default();
@@ -88,18 +105,19 @@ impl Logs {
                 }
                 () if !self.levels.contains(&field("level")) => "has the wrong level",
                 () if SECRETS.iter().any(|secret| line.contains(secret)) => "shows a secret",
-                () if field("level") == "error" && !had_faults => "is an error without a cause",
+                () if !is_founded(&LogLine { level: field("level"), message: field("msg") }) => {
+                    "has no cause"
+                }
                 () => "",
             };
             if !fault.is_empty() {
                 violation!(LOG, "a line in the log of {node} {fault}: {line:.400}");
-            } else if field("msg") == "started member" {
-                started = fields;
             }
+            lines.push(fields);
         }
-        let start_is_kept = has_beginning || !started.is_null();
-        if self.levels[0] == "info" && start_is_kept && started["member-id"] != format!("{id:x}") {
-            violation!(LOG, "{node} runs as member {id:x}, but the last start in its log is {started}");
+        let start = lines.iter().rposition(|line| line["msg"] == "started member");
+        if self.levels[0] == "info" && (has_beginning || start.is_some()) {
+            check_last_words(node, (id, status), &lines, start)?;
         }
         Ok(())
     }
@@ -128,5 +146,31 @@ impl Logs {
             );
         }
         Ok(Logged { text: String::from_utf8_lossy(&all[padding..]).into_owned(), has_beginning })
+    }
+}
+
+/// The last thing that a member has logged on each subject is still true. Its last `start` is one of the `lines`.
+fn check_last_words(
+    node: NodeId,
+    (id, status): (u64, &Status),
+    lines: &[Value],
+    start: Option<usize>,
+) -> Checked {
+    let last = |message: &str| {
+        lines.iter().rposition(|line| line["msg"].as_str().is_some_and(|it| it.starts_with(message)))
+    };
+    let [started, role] = [start, last("raft role")].map(|at| at.map_or(&Value::Null, |at| &lines[at]));
+    if started["member-id"] != format!("{id:x}") {
+        violation!(LOG, "{node} runs as member {id:x}, but the last start in its log is {started}");
+    }
+    let (term, leader) = (status.raft_term, status.leader);
+    if leader != 0 && !role.is_null() && (role["term"] != term || role["leader"] != format!("{leader:x}")) {
+        violation!(LOG, "{node} follows {leader:x} in term {term}, but the last role in its log is {role}");
+    }
+    match COMPLAINTS.iter().find(|(complaint, end)| last(complaint) > last(end).max(start)) {
+        Some((complaint, _)) => {
+            violation!(LOG, "{node} has recovered, but its log still says that {complaint}")
+        }
+        None => Ok(()),
     }
 }

@@ -28,6 +28,7 @@ use sim_world::{Cause, MemoryLimit, NodeId, SimRuntime, World, lock};
 use backup::{Backup, BackupPlan};
 pub use flags::PREFACE_TIMEOUT_MS;
 use flags::{Flags, client_urls, initial_cluster};
+pub use logs::LogLine;
 use logs::Logs;
 pub use shape::{Bounds, ClusterShape, Retention};
 pub use voters::check_voters;
@@ -341,6 +342,11 @@ impl Cluster {
         self.services.stop(node);
     }
 
+    /// Whether the member's last process was told to stop.
+    pub fn has_stopped(&self, node: NodeId) -> bool {
+        self.services.has_stopped(node)
+    }
+
     /// Whether the running member has told its service manager that it is ready.
     pub fn is_ready(&self, node: NodeId) -> bool {
         self.services.is_ready(node, self.world.incarnation(node))
@@ -359,11 +365,13 @@ impl Cluster {
         lock(&self.held).contains(&node)
     }
 
-    /// `cluster:log`, if the members log to files.
-    pub fn check_logs(&self, had_faults: bool) -> Checked {
+    /// `cluster:log`, if the members log to files. `is_founded` tells whether something explains a member's line.
+    pub fn check_logs(&self, is_founded: impl Fn(&LogLine<'_>) -> bool) -> Checked {
         let Some(logs) = &self.logs else { return Ok(()) };
-        let mut open = self.members.iter().filter_map(|node| Some((*node, self.node(*node)?)));
-        open.try_for_each(|(node, open)| logs.check(node, open.member_id(), had_faults))
+        let mut open = self.members.iter().filter_map(|node| Some((*node, self.status(*node)?)));
+        open.try_for_each(|(node, (status, header))| {
+            logs.check(node, (header.member_id, &status), &is_founded)
+        })
     }
 
     /// Starts a dead member at `at_ns` (true time), or at once if that time has passed.

@@ -2,12 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use sim_world::rng::RandomStream;
 use sim_world::{NodeId, lock};
 
 use super::event::Event;
 use super::lookout::{Armed, Lookout, Trigger};
 use super::stall::MAX_STALL_MS;
-use super::{Draw, Effect, Fault, FaultKind, Inject, Nemesis, TimedFault};
+use super::{Draw, Effect, Errand, Fault, FaultKind, Inject, Nemesis, Reseed, TimedFault};
 
 const MS: u64 = 1_000_000;
 /// Time for which an ambush waits, unless it waits for code or strikes several times.
@@ -30,6 +31,8 @@ pub enum Strike {
     /// Lets the next disk operation fail.
     DiskError,
     FullDisk,
+    /// Holds that task too, while an operator's request starts other work.
+    Errand,
 }
 
 impl Strike {
@@ -46,6 +49,7 @@ impl Strike {
             FaultKind::Stop => Strike::Stop,
             FaultKind::DiskError => Strike::DiskError,
             FaultKind::FullDisk => Strike::FullDisk,
+            FaultKind::Errand => Strike::Errand,
             _ => return None,
         })
     }
@@ -54,8 +58,9 @@ impl Strike {
         matches!(self, Strike::Kill | Strike::PowerCut | Strike::PowerCutAll)
     }
 
-    fn fault(self, NodeId(member): NodeId) -> Fault {
+    fn fault(self, NodeId(member): NodeId, random: &mut RandomStream) -> Fault {
         let parameters = match self {
+            Strike::Errand => json!(Errand { member, ..Errand::draw(&mut Draw { members: 1, random }) }),
             Strike::PowerCutAll => json!({}),
             Strike::Stall => json!({ "member": member, "steps": 0 }),
             Strike::FullDisk => json!({ "member": member, "free_bytes": 0 }),
@@ -123,7 +128,7 @@ impl Ambush {
         }
         let world = nemesis.run.world.clone();
         match self.strike {
-            Strike::Stall => {
+            Strike::Stall | Strike::Errand => {
                 for_ms = for_ms.min(MAX_STALL_MS);
                 world.stall_task(for_ms * MS);
             }
@@ -131,6 +136,7 @@ impl Ambush {
             Strike::PowerCut | Strike::PowerCutAll if self.after_operations.is_some() => {
                 world.disk(node).cut_after(0)
             }
+            Strike::Kill if self.after_operations.is_some() => world.disk(node).kill_after(0),
             Strike::DiskError => world.disk(node).fail_next(),
             _ => {}
         }
@@ -139,7 +145,11 @@ impl Ambush {
             world.resume(node);
             if !nemesis.run.is_over() {
                 nemesis.count_struck(FaultKind::Ambush);
-                nemesis.inject(&self.strike.fault(node), for_ms);
+                let random = &mut world.stream("strike", world.now_ns() + for_ms);
+                if self.strike == Strike::Errand {
+                    nemesis.inject(&Strike::Stall.fault(node, random), for_ms);
+                }
+                nemesis.inject(&self.strike.fault(node, random), for_ms);
                 self.follow_up(nemesis, node, for_ms);
             }
         });
@@ -170,9 +180,9 @@ impl Ambush {
     }
 }
 
-/// Counts the members' activity from the start of a run on, if one of its `faults` is an ambush.
-pub fn prepare_ambushes(nemesis: &Nemesis, faults: &[TimedFault]) {
-    if faults.iter().any(|timed| timed.fault.kind() == FaultKind::Ambush) {
+/// Counts the members' activity from the start of a run on, if one of its `faults` is an ambush, or if one may follow a reseed.
+pub fn prepare_ambushes(nemesis: &Nemesis, faults: &[TimedFault], reseeds: &[Reseed]) {
+    if !reseeds.is_empty() || faults.iter().any(|timed| timed.fault.kind() == FaultKind::Ambush) {
         look_out(nemesis);
     }
 }

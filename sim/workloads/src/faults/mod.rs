@@ -10,6 +10,7 @@ mod damaged_file;
 mod disks;
 mod diverge;
 mod downgrade;
+mod errand;
 mod event;
 pub mod housekeeping;
 mod hung_disk;
@@ -19,6 +20,7 @@ mod lost_data;
 mod memory;
 mod nemesis;
 mod network;
+mod operation;
 mod processes;
 mod split_data;
 mod stall;
@@ -36,6 +38,7 @@ use damaged_file::DamageFile;
 use disks::{BitRot, DiskError, FullDisk, RotIndex, SlowDisk, SlowSync};
 use diverge::Diverge;
 use downgrade::{EnableDowngrade, InstallOlder};
+use errand::Errand;
 use housekeeping::Housekeeping;
 use hung_disk::HungDisk;
 use lost_data::{DamagedTail, OldCopy, Wipe};
@@ -50,8 +53,9 @@ use wrong_data::{FlipBit, RotCheckpoint};
 pub use ambush::{Ambush, Strike, prepare_ambushes};
 pub use event::{Event, MARKS as EVENT_MARKS};
 pub use impairments::Impairments;
-pub use nemesis::FaultCounts;
+pub use nemesis::{Continuation, FaultCounts, Reseed};
 pub use nemesis::{Nemesis, TimedFault, UsualLinks, heal, limit_links};
+pub use operation::Operation;
 
 /// Member number that stands for the leader at the time of the fault. Members are numbered from 1.
 const LEADER: u32 = 0;
@@ -223,4 +227,5 @@ faults! {
     "pause_all": PauseAll Timed,
     "stall": Stall Timed,
     "rot_index": RotIndex Timed,
+    "errand": Errand Instant,
 }

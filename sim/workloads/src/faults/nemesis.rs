@@ -1,7 +1,7 @@
 //! The nemesis injects the faults of a plan. It reports impaired links and members to the checks, which
 //! expect less of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use sim_world::rng::Latency;
 use sim_world::{NodeId, World};
 
 use super::lookout::Lookout;
-use super::{Effect, Fault, FaultKind, Impairments, LEADER, Lasts};
+use super::{Effect, Fault, FaultKind, Impairments, LEADER, Lasts, Operation};
 use crate::cluster::Cluster;
 use crate::conditions::Freeze;
 use crate::run_context::RunContext;
@@ -29,6 +29,21 @@ pub struct TimedFault {
     pub fault: Fault,
 }
 
+/// Keeps a run as it is until `at_ms`, and changes its random choices from then on. The salt 0 changes none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Reseed {
+    pub at_ms: u64,
+    pub salt: u64,
+}
+
+/// The salt of a plan's last reseed, and the faults from its time on.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Continuation {
+    pub salt: u64,
+    pub faults: Vec<TimedFault>,
+}
+
 /// Links between members without a fault.
 #[derive(Clone, Copy, Debug)]
 pub struct UsualLinks {
@@ -39,6 +54,8 @@ pub struct UsualLinks {
 
 /// How often each kind of fault has struck.
 pub type FaultCounts = BTreeMap<FaultKind, u64>;
+
+type StartErrand = Arc<dyn Fn(NodeId, Operation, Option<u64>) -> bool + Send + Sync>;
 
 /// Injects faults into one run.
 #[derive(Clone)]
@@ -55,20 +72,47 @@ pub struct Nemesis {
     /// When each member's connections to a peer were last reset.
     pub last_resets: Arc<Mutex<BTreeMap<NodeId, u64>>>,
     pub struck: Arc<Mutex<FaultCounts>>,
+    /// Starts the client of an errand at a member, with its patience in ms, and returns whether it is possible now.
+    pub start_errand: StartErrand,
 }
 
 impl Nemesis {
-    /// Injects all faults of a plan, which are in order of time.
-    pub async fn run(self, faults: Vec<TimedFault>) {
-        let world = &self.run.world;
-        for TimedFault { at_ms, for_ms, fault } in faults {
-            let wait_ns = (at_ms * 1_000_000).saturating_sub(world.now_ns());
-            world.sleep(Duration::from_nanos(wait_ns)).await;
-            if self.run.is_over() {
-                return;
+    /// Carries out the faults and reseeds of a plan, which are in order of time. Nothing after a reseed has any effect before
+    /// it, so `branch` may replace all that follows the last one.
+    pub async fn run(
+        self,
+        faults: Vec<TimedFault>,
+        reseeds: Vec<Reseed>,
+        branch: impl Fn() -> Option<Continuation>,
+    ) -> Option<()> {
+        let mut faults = VecDeque::from(faults);
+        for (position, &Reseed { at_ms, mut salt }) in reseeds.iter().enumerate() {
+            self.inject_before(at_ms, &mut faults).await?;
+            self.wait_until(at_ms).await?;
+            if let Some(continuation) = (position + 1 == reseeds.len()).then(&branch).flatten() {
+                (salt, faults) = (continuation.salt, continuation.faults.into());
             }
+            if salt != 0 {
+                self.run.world.reseed(salt);
+            }
+        }
+        self.inject_before(u64::MAX, &mut faults).await
+    }
+
+    /// `None` once the run is over.
+    async fn inject_before(&self, end_ms: u64, faults: &mut VecDeque<TimedFault>) -> Option<()> {
+        while let Some(TimedFault { at_ms, for_ms, fault }) = faults.pop_front_if(|next| next.at_ms < end_ms)
+        {
+            self.wait_until(at_ms).await?;
             self.inject(&fault, for_ms);
         }
+        Some(())
+    }
+
+    async fn wait_until(&self, at_ms: u64) -> Option<()> {
+        let world = &self.run.world;
+        world.sleep(Duration::from_nanos((at_ms * 1_000_000).saturating_sub(world.now_ns()))).await;
+        (!self.run.is_over()).then_some(())
     }
 
     /// Begins a fault now.

@@ -14,7 +14,7 @@ use super::variation::{self, Variation};
 use super::{Scenario, shape};
 use crate::cluster::ClusterShape;
 use crate::conditions::Environment;
-use crate::faults::{Draw, FaultKind, TimedFault};
+use crate::faults::{Draw, FaultKind, Reseed, TimedFault};
 
 /// The plan of one run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -75,17 +75,6 @@ pub struct Plan {
     /// Buggify sites that are active, besides those of the scenario and the seed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub buggify_sites: Vec<String>,
-    /// Ends the run with its faults. Only plans of earlier releases have this.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub skips_recovery: bool,
-}
-
-/// Keeps a run as it is until `at_ms`, and changes the rest.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Reseed {
-    pub at_ms: u64,
-    pub salt: u64,
 }
 
 /// Weights of the operations of clients that read and write.
@@ -142,6 +131,13 @@ impl Plan {
     /// Bandwidth of the links between members; `None` if it is not limited.
     pub fn bytes_per_second(&self, scenario: &Scenario) -> Option<u64> {
         scenario.link_bytes_per_second.or(self.environment.bytes_per_second)
+    }
+
+    pub fn has_right_clocks(&self) -> bool {
+        use FaultKind::{ClockDrift, ClockFreeze, ClockJump, ClockRate};
+        self.faults
+            .iter()
+            .all(|it| ![ClockDrift, ClockFreeze, ClockJump, ClockRate].contains(&it.fault.kind()))
     }
 
     /// Whether clients write values so large that their transfer takes seconds.

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::{BadWrite, DiskNode, Inode, Kind, Mishaps, Tree};
+use crate::Cause;
 use crate::rng::Latency;
 
 /// Delays and faults of a disk.
@@ -132,8 +133,17 @@ impl DiskControl {
 
     /// Cuts the machine's power after `operations` more operations have begun.
     pub fn cut_after(&self, operations: u64) {
+        self.end_after(operations, Cause::PowerCut);
+    }
+
+    /// The same for a kill, which thus interrupts blocking work between two of its operations.
+    pub fn kill_after(&self, operations: u64) {
+        self.end_after(operations, Cause::Killed);
+    }
+
+    fn end_after(&self, operations: u64, cause: Cause) {
         let mut medium = self.disk.medium();
-        medium.cut_at = Some(medium.operations + operations);
+        medium.end_at = Some((medium.operations + operations, cause));
     }
 
     /// The durable bytes of a file whose name is durable.

@@ -27,7 +27,7 @@ use etched::types::allocations::{Owned, unowned};
 use super::process_id::ProcessId;
 use super::rng::RandomStream;
 use super::trace::EventKind;
-use super::{Activity, Fact, Facts, NodeId, WorldState, blocking, lock};
+use super::{Activity, Cause, Fact, Facts, NodeId, WorldState, blocking, lock};
 use content::Loss;
 
 /// A file was synced.
@@ -79,10 +79,10 @@ struct Medium {
     mishaps: Mishaps,
     /// Whether the next operation fails.
     fails_next: bool,
-    /// The power is cut when this many operations have begun.
-    cut_at: Option<u64>,
-    /// All operations fail until the node is started again.
-    cut: bool,
+    /// The process ends for this reason when this many operations have begun.
+    end_at: Option<(u64, Cause)>,
+    /// That has happened, so all operations fail until the node is started again.
+    ended: Option<Cause>,
     locks: BTreeMap<Inode, Holder>,
     delays: RandomStream,
     errors: RandomStream,
@@ -139,8 +139,8 @@ impl DiskNode {
             full_volume: None,
             unreadable: None,
             bad_write: None,
-            cut_at: None,
-            cut: false,
+            end_at: None,
+            ended: None,
             locks: BTreeMap::new(),
             delays: stream("disk.delay"),
             errors: stream("disk.error"),
@@ -158,18 +158,18 @@ impl DiskNode {
         LockedMedium { medium: lock(&self.medium), _unowned: unowned() }
     }
 
-    /// Whether the power was cut inside an operation and the process has not ended yet.
-    pub fn is_cut(&self) -> bool {
-        self.medium().cut
+    /// What has ended the last process inside an operation, if anything has.
+    pub fn interruption(&self) -> Option<Cause> {
+        self.medium().ended.clone()
     }
 
     pub fn node_started(&self, incarnation: u32) {
         let mut medium = self.medium();
-        medium.cut = false;
+        medium.ended = None;
         medium.mishaps.has_failed = false;
         // A cut that was scheduled before the first start counts the operations after it.
         if incarnation > 1 {
-            medium.cut_at = None;
+            medium.end_at = None;
         }
     }
 
@@ -186,7 +186,7 @@ impl DiskNode {
         }
     }
 
-    /// Begins an operation: counts it, and fails if the power is cut or the owner has ended.
+    /// Begins an operation: counts it, and fails if the process or the owner has ended.
     fn begin(
         &self,
         world: &Arc<WorldState>,
@@ -201,15 +201,17 @@ impl DiskNode {
         let process = world.acting_process(self.node);
         let mut medium = self.medium();
         medium.operations += 1;
-        if medium.cut_at.is_some_and(|at| medium.operations > at) && !medium.cut {
-            medium.cut = true;
+        if let Some((_, cause)) = medium.end_at.as_ref().filter(|(at, _)| medium.operations > *at)
+            && medium.ended.is_none()
+        {
+            medium.ended = Some(cause.clone());
             world.doom(process);
         }
         let dead = !world.is_alive(process);
         world.trace(EventKind::Disk, self.node, &(what, path), |line| {
             line.push_str(&format!("{what} {path}"))
         });
-        if medium.cut || (dead && process != ProcessId::default()) {
+        if medium.ended.is_some() || (dead && process != ProcessId::default()) {
             return Err(io::Error::other("the machine has no power"));
         }
         Ok(())

@@ -39,7 +39,7 @@ impl SimDisk {
         DiskNode::check_owner(&self.world, self.owner)?;
         let mut medium = self.disk.medium();
         let ppm = medium.faults.error_ppm / LOOKUPS_PER_ACCESS;
-        if self.owner.is_some() && (medium.cut || medium.errors.chance_ppm(ppm)) {
+        if self.owner.is_some() && (medium.ended.is_some() || medium.errors.chance_ppm(ppm)) {
             return Err(io::Error::other("simulated I/O error"));
         }
         look(&medium.tree)

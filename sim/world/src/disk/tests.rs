@@ -154,3 +154,23 @@ fn a_lock_ends_with_the_last_handle_of_its_folder() {
     });
     assert_eq!(is_free, [false, true]);
 }
+
+#[test]
+fn a_kill_interrupts_blocking_work_and_keeps_what_it_has_written() {
+    let (content, cause) = isolated(|| {
+        let world = World::new(7, WorldConfig::default());
+        let (node, main) = (world.add_node("n1"), world.clone());
+        world.run(async move {
+            let files = main.clone();
+            main.start(node, async move {
+                let file = files.disk_of(node).block_file("f", OpenMode::Create).expect("a file");
+                files.disk(node).kill_after(2);
+                let write = move || (0..4).try_for_each(|offset| file.write_all_at(offset, b"x"));
+                let _ = SimRuntime::spawn_blocking("write", write).await;
+            });
+            main.sleep(Duration::from_secs(1)).await;
+            (main.disk(node).edit(|tree| tree.read("f")).expect("kept"), main.deaths()[0].cause.clone())
+        })
+    });
+    assert_eq!((content.as_slice(), cause), (&b"xx"[..], crate::Cause::Killed));
+}

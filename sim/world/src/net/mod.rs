@@ -6,7 +6,7 @@
 //! - A connect over a cut link or to a machine without power retries like SYNs and times out after about
 //!   two minutes. A connect to a port without a listener is refused.
 //! - The end of a process closes its connections. If the link is cut, the peer gets a reset in response
-//!   to its next data.
+//!   to its next data, or to its next zero-window probe if it waits for the window.
 //! - Closing a connection with unread data resets it.
 //! - A link may have a limited bandwidth, which its connections share. Congestion control bounds what each of them has
 //!   in the link's queue; the rest waits in its socket.
@@ -18,6 +18,8 @@ mod dial;
 mod link;
 mod pipe;
 mod stream;
+#[cfg(test)]
+mod tests;
 
 pub use control::{NetControl, OpenConnection};
 pub use dial::SimNet;
@@ -341,7 +343,21 @@ impl NetState {
                     let at = pipe.restart(link.arrival(now));
                     effects.schedule.push((at, PipeId { slot, generation: conn.generation, side }));
                 }
+                self.probe_window(slot, side, now, effects);
             }
+        }
+    }
+
+    /// Sends a zero-window probe if `side` waits for the window of a socket that is gone. No other probe has an effect.
+    fn probe_window(&mut self, slot: usize, side: usize, now: u64, effects: &mut Effects) {
+        let Some(conn) = self.conns[slot].as_deref_mut() else { return };
+        let (own, other) = (&conn.ends[side], &conn.ends[1 - side]);
+        if other.gone
+            && !own.gone
+            && !own.reset
+            && let Some(at) = conn.pipes[side].probe(now)
+        {
+            effects.schedule.push((at, PipeId { slot, generation: conn.generation, side }));
         }
     }
 

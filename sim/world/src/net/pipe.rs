@@ -9,6 +9,8 @@ use crate::{Facts, Message, NodeId};
 const WINDOW_BYTES: usize = 64 * 1024;
 /// The same on a long route, where Linux lets a socket's buffer grow this far.
 const SCALED_WINDOW_BYTES: usize = 4 * 1024 * 1024;
+/// The least and the greatest time between two zero-window probes in Linux, which doubles it with each.
+const PROBE_INTERVALS_NS: (u64, u64) = (200_000_000, 120_000_000_000);
 
 /// The content of a segment.
 #[derive(Debug)]
@@ -126,6 +128,18 @@ impl Pipe {
         }
         self.queue.push_back(Segment { at, payload, message });
         self.arm_if(self.queue.len() == 1)
+    }
+
+    /// Queues an empty segment if the writer waits and nothing is on its way. Returns the time of its delivery.
+    pub(super) fn probe(&mut self, now: u64) -> Option<u64> {
+        if self.write_waker.is_none() || !self.queue.is_empty() {
+            return None;
+        }
+        let (least, most) = PROBE_INTERVALS_NS;
+        // With doubling intervals, the next one is at most as long as all before it.
+        let at = now + (now - self.last_push_ns).clamp(least, most);
+        self.queue.push_back(Segment { at, payload: Payload::Data(Vec::new()), message: None });
+        self.arm()
     }
 
     /// Records a message that arrives at `due_ns`. Returns its number.

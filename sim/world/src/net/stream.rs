@@ -56,6 +56,7 @@ impl SimStream {
                 Err(error) => Poll::Ready(Err(error)),
                 Ok(0) => {
                     keep(&mut conn.pipes[side].write_waker, cx.waker());
+                    net.probe_window(slot, side, now, effects);
                     Poll::Pending
                 }
                 Ok(space) => {

@@ -70,7 +70,7 @@ pub type Boot = Arc<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
 struct Process {
     id: ProcessId,
     alive: AtomicBool,
-    /// The machine loses power at the process's next yield.
+    /// Its disk has interrupted it, so it ends at its next yield.
     doomed: AtomicBool,
     /// The number of tasks that have not ended, by name.
     tasks: Mutex<BTreeMap<&'static str, usize>>,
@@ -182,7 +182,7 @@ impl WorldState {
         }
     }
 
-    /// The machine of `process` loses power at the next yield of the process.
+    /// The disk has interrupted `process`, which ends at its next yield.
     pub(super) fn doom(self: &Arc<Self>, process: ProcessId) {
         if let Some((running, _)) = &self.nodes()[process.node as usize].process
             && running.id == process
@@ -190,10 +190,11 @@ impl WorldState {
             running.doomed.store(true, Ordering::Relaxed);
         }
         // Covers disk operations that no task of the node does.
-        self.call_at(self.true_now(), move |world| world.end(process, Cause::PowerCut));
+        self.call_at(self.true_now(), move |world| world.end(process, Cause::Killed));
     }
 
-    /// Ends a process, unless it has ended already.
+    /// Ends a process, unless it has ended already. What has interrupted it inside a disk operation takes the place of
+    /// `cause`, unless that is a power cut.
     pub(super) fn end(self: &Arc<Self>, process: ProcessId, cause: Cause) {
         let (handle, paused) = {
             let mut nodes = self.nodes();
@@ -206,8 +207,8 @@ impl WorldState {
             node.throttled = false;
             (handle, std::mem::take(&mut node.paused))
         };
-        let doomed_by_disk = self.disks()[process.node as usize].is_cut();
-        let cause = if doomed_by_disk { Cause::PowerCut } else { cause };
+        let interruption = self.disk(process.node).interruption();
+        let cause = interruption.filter(|_| cause != Cause::PowerCut).unwrap_or(cause);
         let power_cut = cause == Cause::PowerCut;
         super::net::node_died(self, process.node, power_cut);
         self.disk(process.node).node_died(power_cut, self.true_now());

@@ -69,7 +69,7 @@ impl Future for NodeTask {
             async move { world.sleep_true(end_ns.saturating_sub(world.true_now())).await }.boxed()
         });
         if task.process.doomed.load(Ordering::Relaxed) {
-            task.world.end(task.process.id, Cause::PowerCut);
+            task.world.end(task.process.id, Cause::Killed);
         }
         if let Some(reason) = task.process.account.and_then(Account::excess) {
             task.world.end(task.process.id, Cause::Crashed(reason));
@@ -88,7 +88,12 @@ impl NodeTask {
         name: &'static str,
         future: BoxFuture<'static, ()>,
     ) -> NodeTask {
-        *lock(&process.tasks).entry(name).or_default() += 1;
+        let mut tasks = lock(&process.tasks);
+        if process.is_member.load(Ordering::Relaxed) {
+            world.note_overlaps(name, tasks.iter().filter(|(_, count)| **count > 0).map(|(other, _)| *other));
+        }
+        *tasks.entry(name).or_default() += 1;
+        drop(tasks);
         NodeTask { world: world.clone(), process, name, future: Some(future), stall: None }
     }
 

@@ -34,7 +34,7 @@ pub async fn run(context: RunContext, node: NodeId, number: u64) {
 }
 
 /// Saves a snapshot, with `pause` before each message.
-async fn save(session: &mut Session, pause: Duration) -> Result<(), Status> {
+pub(super) async fn save(session: &mut Session, pause: Duration) -> Result<(), Status> {
     let Some(channel) = session.connect().await else { return Ok(()) };
     let (run, mut request) = (&session.run, tonic::Request::new(pb::SnapshotRequest {}));
     if let Some(password) = root_password(run) {

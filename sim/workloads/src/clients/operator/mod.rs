@@ -5,6 +5,7 @@ pub(super) mod backup;
 pub(super) mod certificate_rotator;
 pub(super) mod chain_tester;
 pub(super) mod downgrader;
+pub(super) mod errands;
 pub(super) mod expiry_tester;
 pub(super) mod file_tester;
 pub(super) mod maintenance;

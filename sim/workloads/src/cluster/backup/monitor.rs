@@ -219,7 +219,7 @@ impl Monitor {
             if self.now_ms > steady_ms + interval_ms + REPORT_MS { told } else { *told.start()..=i64::MAX };
         for (node, right) in [(reign.node, least_ms..=most_ms)].into_iter().chain(follower.zip(Some(told))) {
             let Some(open) = self.cluster.node(node) else { continue };
-            let page = self.run.world.look(node, || open.metrics_page().text());
+            let page = self.run.world.look(node, || open.inspect_settings_page().text());
             let value = |name| page.lines().find_map(|line| line.strip_prefix(name)?.parse::<f64>().ok());
             let lag_ms =
                 value("etched_backup_lag_seconds ").map_or(-1, |seconds| (seconds * 1000.0).ceil() as i64);
