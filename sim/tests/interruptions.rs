@@ -26,12 +26,15 @@ fn status(process: u32) -> String {
     status.ok().filter(|status| !status.contains("State:\tZ")).unwrap_or_default()
 }
 
-/// A child that has begun its run, which its watchdog's thread shows.
+/// A child that has begun its run, which the handler of its watchdog's signal shows.
 fn running_child(parent: &Child) -> Option<u32> {
     let processes = fs::read_dir("/proc").expect("mounted").flatten();
     processes.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).find(|process| {
         let status = status(*process);
-        status.contains(&format!("PPid:\t{}\n", parent.id())) && !status.contains("Threads:\t1\n")
+        let caught =
+            status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigCgt:\t")?, 16).ok());
+        status.contains(&format!("PPid:\t{}\n", parent.id()))
+            && caught.is_some_and(|signals| signals >> (Signal::VTALARM.as_raw() - 1) & 1 == 1)
     })
 }
 
