@@ -203,11 +203,13 @@ fn check_end(generation: u64, image: &SegmentImage, end: u32) -> Result<bool, St
     }
 }
 
-/// Checks that a segment's file is as long as its first batch says.
+/// Checks that a segment's file is as long as its first batch says. A reused file may end within a sector, which holds nothing.
 fn check_length(file: &str, batch: &Batch<'_>, image: &SegmentImage) -> Result<(), WalError> {
     let found = (image.stamps.len() * SECTOR_BYTES) as u64;
     match batch.records().next() {
-        Some(Ok((Record::SegmentStart(SegmentStart { file_bytes, .. }), _))) if found < file_bytes => {
+        Some(Ok((Record::SegmentStart(SegmentStart { file_bytes, .. }), _)))
+            if found + SECTOR_BYTES as u64 <= file_bytes =>
+        {
             Err(WalError::Shortened { file: file.to_owned(), file_bytes, found })
         }
         _ => Ok(()),

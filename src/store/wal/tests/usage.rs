@@ -156,6 +156,23 @@ fn spares_may_vanish() {
 }
 
 #[test]
+fn spares_may_have_any_length() {
+    for length in [1, 511, 4095, 4097, 8496] {
+        let disk = MemoryDisk::default();
+        run(async { just_purged(&disk).await.flush().await }).unwrap().unwrap();
+        spares(&disk).iter().for_each(|spare| disk.damage(spare, |bytes| bytes.resize(length, 0)));
+        run(async {
+            let (wal, _) = open(&disk).await;
+            for index in 100..120 {
+                append(&wal, vec![entry(1, index, 500)]).await;
+            }
+        })
+        .unwrap();
+        assert_eq!(run(async { all(&open(&disk).await.0).await.len() }).unwrap(), 20, "{length}");
+    }
+}
+
+#[test]
 fn restarts_do_not_leak_segments() {
     let disk = MemoryDisk::default();
     for incarnation in 1..200 {
