@@ -113,3 +113,21 @@ fn other_writes_take_effect_at_any_time_but_never_go_back() {
     assert!(search([&before, &after], &writes) && search([&before, &before], &writes));
     assert!(!search([&after, &before], &writes) && !search([&before, &after], &[]));
 }
+
+#[test]
+fn writes_without_a_response_may_take_effect_in_any_order() {
+    let put = |key: u8| Request::Put(pb::PutRequest { key: vec![key].into(), ..Default::default() });
+    let all = pb::RangeRequest { key: vec![0].into(), range_end: vec![0].into(), ..Default::default() };
+    let (read, keys) = (Request::Range(all), [1, 2, 3, 4]);
+    let digits = (0..256_usize).map(|number| [0, 2, 4, 6].map(|shift| keys[number >> shift & 3]));
+    for order in digits.filter(|order| keys.iter().all(|key| order.contains(key))) {
+        let mut model = Model::new();
+        order.iter().for_each(|key| drop(model.apply(&put(*key)).unwrap()));
+        let outcome = Outcome::Response(model.apply(&read).unwrap().normalized());
+        let lost =
+            |key| Operation { called: 0, returned: None, request: put(key), outcome: Outcome::Unknown };
+        let mut history = Vec::from(keys.map(lost));
+        history.push(Operation { called: 1, returned: Some(2), request: read.clone(), outcome });
+        assert_eq!(wgl::check(Model::new(), &history, &[]), Ok(()), "{order:?}");
+    }
+}
