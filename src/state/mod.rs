@@ -18,6 +18,8 @@ mod fingerprint;
 pub(crate) mod format_1;
 mod growth;
 pub(crate) mod insight;
+#[cfg(any(test, mutants))]
+mod invariants;
 pub mod lease;
 mod lease_commands;
 pub mod members;

@@ -174,7 +174,7 @@ fn sound(state: &State) {
 }
 
 /// The same state from its snapshot's chunks, or from a checkpoint's rows.
-fn through_a_snapshot(state: &State, as_checkpoint: bool) -> State {
+pub(super) fn through_a_snapshot(state: &State, as_checkpoint: bool) -> State {
     let view = state.view();
     let applied = LogPosition::default();
     let whole = meta::Meta { applied, membership: Bytes::new(), state: view.meta(), rows: 0 };
@@ -193,6 +193,7 @@ fn through_a_snapshot(state: &State, as_checkpoint: bool) -> State {
             .expect("own parts are good")
     };
     assert_eq!((restored.digest(), restored.meta()), (state.digest(), state.meta()));
+    [view, restored.view()].iter().for_each(View::check_invariants);
     sound(&restored);
     restored
 }

@@ -21,6 +21,7 @@ mod snapshot;
 mod storage;
 mod store;
 mod tables;
+mod tenants;
 mod wire;
 mod write_window;
 
@@ -79,6 +80,7 @@ pub fn targets() -> impl Iterator<Item = Target> {
         target!(snapshot, "src/backup/snapshot", "src/backup/bbolt"),
         target!(storage, "src/store/schedule"),
         target!(tables, "src/store/checkpoint", "src/store/codec/block", "src/store/codec/table.rs"),
+        target!(tenants, "src/state"),
         target!(write_window, "src/raft/write_window/window.rs"),
     ]
     .into_iter()

@@ -12,6 +12,7 @@ use sim_world::{World, coverage, watchdog};
 
 use super::child::tie_to_parent;
 use super::executed::Executed;
+use super::turns;
 use super::verdict::{self, PANIC, Verdict};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -112,7 +113,7 @@ impl Futures {
     /// At the end of the faults: ends a child whose future is not worth a recovery.
     pub fn end_if_uneventful(&self, world: &World) {
         let is_brief = self.own.get().is_some_and(|own| !self.list[*own].recovers);
-        if is_brief && world.overlong_turn().is_none() && !self.known.lacks_block_of_this_process() {
+        if is_brief && turns::violation(world).is_none() && !self.known.lacks_block_of_this_process() {
             exit_with(&Outcome::Uneventful { cost: cost_so_far(world) }.line())
         }
     }

@@ -71,3 +71,13 @@ pub fn check_all_ready(cluster: &Cluster) -> Checked {
         None => Ok(()),
     }
 }
+
+/// Panics if an index or a sum in a member's state differs from a recount.
+pub fn check_states(run: &RunContext, cluster: &Cluster) {
+    let is_intact = |node: &&NodeId| !run.world.atlas().damaged().contains(node);
+    for (node, open) in
+        cluster.members.iter().filter(is_intact).filter_map(|it| Some((*it, cluster.node(*it)?)))
+    {
+        run.world.look(node, || open.inspect().check_invariants());
+    }
+}

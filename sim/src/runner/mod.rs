@@ -28,6 +28,7 @@ mod probe;
 mod process;
 mod progress;
 mod recovery;
+mod renames;
 pub(crate) mod replay;
 pub(crate) mod run_seed;
 mod script;

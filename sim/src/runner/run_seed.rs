@@ -37,7 +37,7 @@ use super::executed::Executed;
 use super::failure::replay_command;
 use super::features::Features;
 use super::futures::Futures;
-use super::inspections::{Inspections, check_all_ready};
+use super::inspections::{Inspections, check_all_ready, check_states};
 use super::probe::probe_stop;
 use super::recovery::recover;
 use super::script::Script;
@@ -196,7 +196,7 @@ fn run_era(
     let features = options.with_features.then(|| Features::collect(&world, &cluster.members));
     let errands = &Errands::new(&context, &cluster, plan.workload.compact > 0);
     let (nemesis, script) = (&nemesis(&context, &cluster, scenario, &plan, errands), &Script::of(name));
-    let causes = &Causes::watch(nemesis, scenario, era.handover().is_some());
+    let causes = &Causes::watch(nemesis, scenario, &plan, era.handover().is_some());
     connect_checks(&context, &cluster, causes.clone());
     let (plan, features, futures) = (&plan, features.as_ref(), options.futures.clone());
     let simulation = Simulation { nemesis, errands, causes, scenario, plan, script, era, features, futures };
@@ -341,6 +341,9 @@ impl Simulation<'_> {
         let monitor = backup::monitor(run.clone(), cluster.clone(), causes_outages);
         let _backup = SimRuntime::spawn("backup monitor", monitor);
         self.check_during_faults(poll).await?;
+        if !self.causes.has_diverged() {
+            check_states(run, cluster);
+        }
         if matches!(era, Era::BeforeDisaster) {
             return Ok(End::Lost(Box::new(Remains::of(run, cluster))));
         }

@@ -41,10 +41,13 @@ pub fn connect_checks(context: &RunContext, cluster: &Cluster, causes: Causes) {
             run.judge(members.check_synced(event.node, event.path, event.image));
         }
     }));
-    let members = cluster.clone();
+    let (run, members) = (context.clone(), cluster.clone());
     context.world.add_activity_hook(Box::new(move |node, activity| match activity {
         Activity::Removed(path) => members.forget_intact_log(node, Some(path)),
         Activity::Renamed(path) if path.contains(KEPT) => members.forget_intact_log(node, Some(path)),
+        Activity::Renamed(path) if members.members.contains(&node) => {
+            run.judge(super::renames::check(&run.world, node, path));
+        }
         _ => {}
     }));
 }

@@ -12,6 +12,7 @@ use sim_world::{Activity, Cause, Death, NodeId, lock};
 use crate::cluster::LogLine;
 use crate::faults::{FaultKind, Nemesis};
 use crate::scenario::Scenario;
+use crate::scenario::plan::Plan;
 
 const NAME: &str = "cluster:repair-cause";
 /// Scrubs in which the members must have repaired all that the faults have left.
@@ -55,17 +56,29 @@ enum Ground {
     Divergence,
     /// A member has another cluster's flags or data.
     OtherCluster,
-    /// Only a bug leads to it.
+    /// Something has slowed down a disk, a process or a clock.
+    AnyFault,
+    /// Only a bug or a drill leads to it.
     Nothing,
 }
 
 /// Parts of the messages that tell an operator what to repair.
-const DIAGNOSES: [(&str, Ground); 14] = [
+const DIAGNOSES: [(&str, Ground); 25] = [
     ("check the disk", Ground::BadDisk),
     ("is corrupt", Ground::BadDisk),
     ("a value is lost", Ground::BadDisk),
     ("a member has lost its data", Ground::BadDisk),
+    ("a file of the checkpoint cannot be verified", Ground::AnyFault),
+    ("slow disk sync", Ground::AnyFault),
+    ("a log sync is stalled", Ground::AnyFault),
+    ("the disk is slow", Ground::AnyFault),
+    ("a checkpoint is taking longer than usual", Ground::AnyFault),
+    ("the clock was set back", Ground::AnyFault),
     ("the disk is full", Ground::FullDisk),
+    ("the disk is nearly full", Ground::FullDisk),
+    ("no space to keep compacted values", Ground::FullDisk),
+    ("memory is running low", Ground::ShortMemory),
+    ("no memory to keep old data", Ground::ShortMemory),
     ("there is not enough memory", Ground::ShortMemory),
     ("does not fit into this member's memory", Ground::ShortMemory),
     ("the members have different data", Ground::Divergence),
@@ -73,6 +86,7 @@ const DIAGNOSES: [(&str, Ground); 14] = [
     ("the backup does not restore", Ground::Divergence),
     ("a member of another cluster tried to connect", Ground::OtherCluster),
     ("another cluster with the same ID writes", Ground::OtherCluster),
+    ("rejected connections", Ground::ShortMemory),
     ("a side job panicked", Ground::Nothing),
     ("Raft is making no progress", Ground::Nothing),
 ];
@@ -88,6 +102,8 @@ pub struct Causes {
     has_other_cluster: bool,
     /// Members may act as if their disk or memory were short.
     has_buggify: bool,
+    /// The run has a script or lasting conditions, which count as faults.
+    is_impaired: bool,
     /// The only faults are graceful stops.
     only_stops: bool,
     last_repair: Arc<Mutex<Option<(NodeId, &'static str)>>>,
@@ -95,7 +111,7 @@ pub struct Causes {
 
 impl Causes {
     /// Judges all that the members do from now on.
-    pub fn watch(nemesis: &Nemesis, scenario: &Scenario, inherits_alarms: bool) -> Causes {
+    pub fn watch(nemesis: &Nemesis, scenario: &Scenario, plan: &Plan, inherits_alarms: bool) -> Causes {
         let causes = Causes {
             nemesis: nemesis.clone(),
             is_drill: scenario.drill.is_some(),
@@ -105,6 +121,9 @@ impl Causes {
             removes_members: scenario.reconfigures || scenario.replaces_members,
             has_other_cluster: scenario.misconfigured_member || !scenario.runbooks.is_empty(),
             has_buggify: scenario.buggify || !scenario.buggify_sites.is_empty(),
+            is_impaired: !plan.steps.is_empty()
+                || plan.environment != Default::default()
+                || scenario.sync_ms.is_some(),
             only_stops: scenario.stops_members,
             last_repair: Arc::default(),
         };
@@ -113,6 +132,7 @@ impl Causes {
             own.nemesis.run.judge(match activity {
                 _ if !own.nemesis.cluster.members.contains(&node) => Ok(()),
                 Activity::Marked(mark) => own.check_repair(node, mark),
+                Activity::Warned { is_error, message } => own.check_warning(node, is_error, message),
                 Activity::Observed(&Observation::AlarmsChanged { no_space, corrupt, .. }) => {
                     own.check_alarms(no_space, corrupt)
                 }
@@ -172,6 +192,14 @@ impl Causes {
         Ok(())
     }
 
+    /// `cluster:log`, for a member without log files.
+    fn check_warning(&self, node: NodeId, is_error: bool, message: &str) -> Checked {
+        if !self.explains(&LogLine { level: if is_error { "error" } else { "warn" }, message }) {
+            violation!("cluster:log", "a line in the log of {node} has no cause: {message:.400}");
+        }
+        Ok(())
+    }
+
     /// `cluster:log`: whether something in the run so far explains a line.
     pub fn explains(&self, LogLine { level, message }: &LogLine<'_>) -> bool {
         let (world, members) = (&self.nemesis.run.world, &self.nemesis.cluster.members);
@@ -197,6 +225,7 @@ impl Causes {
                 Ground::ShortMemory => self.has_buggify || self.has_struck(FaultKind::ShortMemory),
                 Ground::Divergence => self.has_diverged() || self.has_struck(FaultKind::FlipBit),
                 Ground::OtherCluster => self.has_other_cluster || self.removes_members,
+                Ground::AnyFault => self.is_impaired || !lock(&self.nemesis.struck).is_empty(),
                 Ground::Nothing => false,
             }
     }

@@ -13,6 +13,11 @@ pub enum Activity<'a> {
     Observed(&'a Observation),
     /// It reached this `sometimes!` mark.
     Marked(&'static str),
+    /// It logged a warning or an error, and has no log of its own.
+    Warned {
+        is_error: bool,
+        message: &'a str,
+    },
     /// It renamed a file to this path.
     Renamed(&'a str),
     /// It removed the file with this path.
@@ -62,13 +67,16 @@ impl World {
     /// Adds a callback for all activity. It runs inside the process, which may hold locks.
     pub fn add_activity_hook(&self, hook: ActivityHook) {
         lock(&self.state.hooks).activity.push(hook);
-        etched::mutants::marks::set_listener(|mark| {
-            let process = current_process();
-            // Destructors hit marks too, after the end of their process or thread.
-            let world = WORLD.try_with(|world| world.borrow().clone()).ok().flatten();
-            if let Some(world) = world.filter(|world| world.is_alive(process)) {
-                world.report(NodeId(process.node), Activity::Marked(mark));
-            }
-        });
+        etched::mutants::marks::set_listener(|mark| report_here(Activity::Marked(mark)));
+    }
+}
+
+/// Reports an activity of the current process.
+pub(super) fn report_here(activity: Activity<'_>) {
+    let process = current_process();
+    // Destructors run after the end of their process or thread, too.
+    let world = WORLD.try_with(|world| world.borrow().clone()).ok().flatten();
+    if let Some(world) = world.filter(|world| world.is_alive(process)) {
+        world.report(NodeId(process.node), activity);
     }
 }

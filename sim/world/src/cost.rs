@@ -17,6 +17,13 @@ pub const STEP_NS: u64 = 5;
 pub const MAX_TURN_STEPS: u64 = 10_000_000 / STEP_NS;
 /// Shorter turns are too common to record.
 const NOTABLE_STEPS: u64 = 4096;
+/// How often a task of a member may wake up in a second, and how much more for each time that a task of a client does.
+pub const MAX_WAKEUPS: u64 = 2000;
+const WAKEUPS_PER_CLIENT: u64 = 10;
+/// It reads the whole store, at the pace of the disk.
+const SCRUB_TASK: &str = "scrub";
+/// A turn that follows the last one sooner has only yielded.
+const LEAST_SLEEP_NS: u64 = 10_000;
 
 thread_local! {
     /// The steps of this thread that a real member would take on a thread for blocking work.
@@ -33,6 +40,24 @@ pub struct Turn {
     pub steps: u64,
 }
 
+/// Counts the wake-ups in each second of true time.
+#[derive(Default)]
+pub(super) struct Wakeups {
+    last_ns: u64,
+    count: u64,
+}
+
+impl Wakeups {
+    fn in_second_of(&self, now_ns: u64) -> u64 {
+        if self.last_ns / 1_000_000_000 == now_ns / 1_000_000_000 { self.count } else { 0 }
+    }
+
+    fn add_turn(&mut self, now_ns: u64) {
+        let has_slept = now_ns - self.last_ns >= LEAST_SLEEP_NS;
+        *self = Wakeups { last_ns: now_ns, count: self.in_second_of(now_ns) + u64::from(has_slept) };
+    }
+}
+
 /// The turns of a world that stand out.
 #[derive(Default)]
 pub(super) struct Turns {
@@ -40,6 +65,10 @@ pub(super) struct Turns {
     longest: BTreeMap<&'static str, Turn>,
     /// The first one beyond [`MAX_TURN_STEPS`], and where it was busiest.
     overlong: Option<(Turn, String)>,
+    /// Of all tasks outside of the members together.
+    load: Wakeups,
+    /// The first task beyond [`MAX_WAKEUPS`], its member, and the true time.
+    restless: Option<(&'static str, NodeId, u64)>,
     /// The count of each block not long before the current turn.
     earlier_counts: Vec<u64>,
     earlier_steps: u64,
@@ -113,6 +142,23 @@ impl Turns {
 }
 
 impl WorldState {
+    /// Counts a turn of a member's task among its `own`.
+    pub(super) fn begin_turn(&self, node: u32, task: &'static str, own: &mut Wakeups) {
+        let now_ns = self.true_now();
+        own.add_turn(now_ns);
+        if own.count > MAX_WAKEUPS && task != SCRUB_TASK {
+            let turns = &mut *lock(&self.turns);
+            if own.count > MAX_WAKEUPS + WAKEUPS_PER_CLIENT * turns.load.in_second_of(now_ns) {
+                turns.restless.get_or_insert((task, NodeId(node), now_ns));
+            }
+        }
+    }
+
+    /// Counts a turn of any other task.
+    pub(super) fn add_load(&self) {
+        lock(&self.turns).load.add_turn(self.true_now());
+    }
+
     /// Records a turn of a member, which has just ended.
     pub(super) fn end_turn(&self, node: u32, task: &'static str, steps: u64) {
         let _unowned = unowned();
@@ -139,6 +185,11 @@ impl World {
     /// The longest turn of each kind of task, unless it is short.
     pub fn longest_turns(&self) -> Vec<Turn> {
         lock(&self.state.turns).longest.values().cloned().collect()
+    }
+
+    /// The first task that has woken up far more often than the clients explain, with its member and the true time.
+    pub fn restless_task(&self) -> Option<(&'static str, NodeId, u64)> {
+        lock(&self.state.turns).restless
     }
 
     /// The first turn beyond [`MAX_TURN_STEPS`], and the block that it has executed most often.

@@ -36,6 +36,7 @@ pub mod rng;
 mod runtime;
 mod timers;
 pub mod trace;
+mod warnings;
 pub mod watchdog;
 
 pub use activity::Activity;
@@ -306,6 +307,7 @@ impl World {
     pub fn run<F: Future>(&self, main: F) -> F::Output {
         let runtime = lock(&self.runtime).take().expect("a world runs once");
         let state = self.state.clone();
+        let _log = tracing::subscriber::set_default(warnings::Warnings);
         let result = runtime.block_on(async move {
             driver::start(state);
             main.await

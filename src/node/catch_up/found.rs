@@ -33,7 +33,8 @@ struct Measure {
 impl Measure {
     /// Whether a message ends before an event of revision `main`.
     fn ends_before(&self, main: i64) -> bool {
-        main != self.last && (self.revisions >= STEP_REVISIONS || self.bytes >= knob!(STEP_BYTES, 500))
+        main != self.last
+            && (self.revisions >= knob!(STEP_REVISIONS, 3) || self.bytes >= knob!(STEP_BYTES, 500))
     }
 
     fn add(&mut self, main: i64, bytes: usize) {

@@ -199,6 +199,12 @@ impl<R: Runtime> Node<R> {
         }
         let (order, used) = indexes.by_prefix.get_mut(prefix).expect("it was just added");
         *used = R::now();
+        let count = RangeRequest { count_only: true, ..queue.clone() };
+        debug_assert_eq!(
+            view.range(&count).map(|it| it.count),
+            Ok(order.0.len() as i64),
+            "an order has all keys"
+        );
         Ok((order.find(wanted, &view), view))
     }
 }

@@ -95,7 +95,7 @@ impl<R: Runtime> Node<R> {
                 }
                 keys.iter().for_each(|key| tally.add(record.client.sender(&user), record.api, key, one));
                 work += 1 + keys.len();
-                if work >= STEP_WATCHERS {
+                if work >= knob!(STEP_WATCHERS, 2) {
                     work = 0;
                     yield_to_io::<R>().await;
                 }

@@ -75,7 +75,7 @@ where
                     self.bytes += size;
                     self.pace.begin(now);
                     self.turn_bytes += size;
-                    if self.turn_bytes >= TURN_BYTES {
+                    if self.turn_bytes >= knob!(TURN_BYTES, 500) {
                         (self.turn_bytes, self.next_turn) = (0, R::now() + TURN_PAUSE);
                     }
                     let sized: SizedReply<F::Output> = Box::new(move |reply| (size, reply));

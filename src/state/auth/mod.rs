@@ -5,6 +5,8 @@ mod account;
 mod changes;
 mod coverage;
 mod grants;
+#[cfg(any(test, mutants))]
+mod invariants;
 mod limits;
 #[cfg(mutants)]
 #[path = "../../mutants/auth.rs"]

@@ -381,11 +381,16 @@ impl Leases {
         Ok(leases)
     }
 
-    /// Checks that each lease is either pending or in the queue, and not queued after its deadline.
-    #[cfg(test)]
-    pub(super) fn check_invariants(&self) {
+    /// Checks the invariants of the fields.
+    #[cfg(any(test, mutants))]
+    pub(crate) fn check_invariants(&self) {
+        let mut attached = Attached::default();
+        self.iter().flat_map(|(_, lease)| lease.keys()).for_each(|record| attached.add(record));
+        assert_eq!((self.attached.keys, self.attached.key_bytes), (attached.keys, attached.key_bytes));
         assert_eq!(self.queue.len() + self.pending.len(), self.by_id.len());
         for (id, lease) in self.iter() {
+            let lengths = lease.keys().map(|record| record.key().len() as u64);
+            assert_eq!((lease.keys.len(), lease.keys.key_bytes()), (lease.keys().count(), lengths.sum()));
             match lease.record(id).deadline {
                 Some(deadline) => {
                     assert!(lease.queued_at <= deadline && self.queue.contains(&(lease.queued_at, id)));

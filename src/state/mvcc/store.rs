@@ -278,8 +278,12 @@ impl Store {
     }
 
     /// Checks the invariants of the fields.
-    #[cfg(test)]
+    #[cfg(any(test, mutants))]
     pub(crate) fn check_invariants(&self) {
+        let resident_bytes = self.physical_records(0).map(super::resident_bytes).sum::<u64>();
+        assert_eq!(self.history.resident_bytes(), resident_bytes);
+        assert_eq!(self.history.len(), self.physical_records(0).count());
+        assert_eq!(self.size.bytes(), self.records().map(super::size::record_bytes).sum::<u64>());
         assert!(self.compact_revision <= self.revision);
         let mut newest = std::collections::BTreeMap::new();
         for record in self.physical_records(0) {

@@ -35,6 +35,15 @@ impl LeaseOwners {
         self.hash
     }
 
+    /// Checks the invariants of the fields.
+    #[cfg(any(test, mutants))]
+    pub fn check_invariants(&self) {
+        let mut counts = OrdMap::new();
+        self.owners.values().for_each(|user| *counts.entry(user.clone()).or_insert(0) += 1);
+        assert_eq!(self.counts, counts);
+        assert_eq!(self.hash, self.iter().map(|(id, user)| hash(id, user)).fold(0, Digest::wrapping_add));
+    }
+
     /// Returns what [`LeaseOwners::hash`] has gained.
     pub fn insert(&mut self, id: LeaseId, user: Arc<str>) -> Digest {
         let added = hash(id, &user);

@@ -109,6 +109,23 @@ impl Quotas {
         self.change_sizes(key, |size| size.forget_one(compact_revision));
     }
 
+    /// Checks the invariants of the fields, and the sizes against a recount of `store`.
+    #[cfg(any(test, mutants))]
+    pub(in crate::state) fn check_invariants(&self, store: &Store) {
+        for (prefix, QuotaUse { quota, size }) in self.iter() {
+            let (recounted, compacted) = (store.prefix_size(prefix), store.compact_revision());
+            assert_eq!((size.keys(), size.bytes(compacted)), (recounted.keys(), recounted.bytes(compacted)));
+            assert!(size.bytes(compacted) <= size.bytes_at_most() && *quota != Quota::NONE);
+        }
+        let nearly_full = self.iter().filter(|(_, it)| it.is_nearly_full()).map(|(prefix, _)| prefix);
+        assert!(self.nearly_full.iter().map(|(prefix, ())| prefix).eq(nearly_full));
+        assert_eq!(self.iter().count(), self.uses.len());
+        assert_eq!(
+            self.hash,
+            self.iter().map(|(prefix, it)| hash(prefix, it.quota)).fold(0, Digest::wrapping_add)
+        );
+    }
+
     fn change_sizes(&mut self, key: &[u8], change: impl Fn(&mut PrefixSize)) {
         for (prefix, id) in self.ids.of_key(key) {
             let changed = Arc::make_mut(&mut self.uses[&id]);

@@ -124,6 +124,7 @@ fn restored(state: &State, records: Vec<KeyValue>) -> State {
 }
 
 fn check_equal(left: &State, right: &State) {
+    left.view().check_invariants();
     assert_eq!(left.digest(), right.digest());
     assert_eq!(left.meta(), right.meta());
     assert!(left.view().records().eq(right.view().records()));

@@ -1,12 +1,14 @@
-//! [`Tables`] for the simulator's fuzz targets.
+//! [`Tables`] for the simulator's fuzz targets and checks.
 
 use bytes::Bytes;
 
+use super::folder::Kind;
 use super::reader::read_manifest_rows;
 use super::tables::Tables;
 use super::{Changes, CheckpointError, DIRECTORY, Loaded, Row, TABLE_BYTES};
 use crate::runtime::{Disk, OpenMode, Runtime};
 use crate::state::View;
+use crate::store::codec::manifest;
 use crate::types::LogPosition;
 
 /// Saves `view` in the data directory `disk`, with tables of `table_bytes`.
@@ -36,4 +38,13 @@ pub async fn verify_tables<R: Runtime, T>(
     };
     read_manifest_rows(|name| folder.block_file(name, OpenMode::Read), note)?;
     damage.map_or_else(|| Ok(Some(inspect(loaded))), Err)
+}
+
+/// The name and the least length of each file that a manifest needs. `None` if it is corrupt.
+pub fn listed_files(manifest: &[u8]) -> Option<Vec<(String, u64)>> {
+    let manifest = manifest::decode(manifest).ok()?;
+    let tables = manifest.tables.iter().map(|table| (Kind::Table.name(table.number), table.length));
+    let others = [(Kind::Leases, manifest.lease_file), (Kind::V2, manifest.v2_file)].into_iter();
+    let others = others.filter_map(|(kind, file)| file.map(|file| (kind.name(file.number), file.length)));
+    Some(tables.chain(others).collect())
 }

@@ -53,7 +53,7 @@ pub(crate) use draft::Draft;
 pub use error::CheckpointError;
 pub(crate) use error::if_usable;
 #[cfg(mutants)]
-pub use fuzzing::{verify_tables, write_tables};
+pub use fuzzing::{listed_files, verify_tables, write_tables};
 pub(crate) use garbage::Garbage;
 pub(crate) use incoming::Incoming;
 pub(crate) use open::Opened;

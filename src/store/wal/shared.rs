@@ -174,6 +174,8 @@ impl<R: Runtime> Log<R> {
     pub(super) fn gauges(&self, gauges: &mut Gauges, idle_entries: usize) {
         gauges.add("log.queued_operations", self.queue.len());
         gauges.add("log.entries", self.index.len()).idle_limit(idle_entries);
+        let newest = self.state.last.and_then(|last| self.index.get(last.index));
+        gauges.add("log.unwritten_end", usize::from(newest.is_some_and(|slot| slot.location.is_none())));
         gauges.add("log.recent_bytes", self.recent.bytes()).idle_limit(self.recent.max_bytes());
         // A segment is released by the first purge after its end.
         let oldest = self.index.get(self.index.first()).and_then(|slot| slot.location);

@@ -18,8 +18,9 @@ use sim_world::{DiskFaults, Files, NodeId, SimRuntime, lock};
 
 /// Stands for a space inside an argument.
 pub const SPACE: &str = "␣";
-/// Time after which the operator gives up a command.
+/// The time, and the number of disk operations, after which the operator gives up a command.
 const PATIENCE_NS: u64 = 300_000_000_000;
+const MAX_OPERATIONS: u64 = 100_000;
 
 /// What happens to the machine during a command.
 #[derive(Clone, Copy, Debug)]
@@ -146,8 +147,9 @@ impl Console {
                 });
             }
         }
-        let deadline_ns = world.now_ns() + PATIENCE_NS;
-        while world.is_alive(node) && world.now_ns() < deadline_ns {
+        let (deadline_ns, last_operation) =
+            (world.now_ns() + PATIENCE_NS, disk.operations() + MAX_OPERATIONS);
+        while world.is_alive(node) && world.now_ns() < deadline_ns && disk.operations() < last_operation {
             world.sleep(Duration::from_millis(10)).await;
         }
         world.power_cut(node);

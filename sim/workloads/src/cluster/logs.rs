@@ -8,8 +8,6 @@ use etched::runtime::WallTime;
 use serde_json::Value;
 use sim_check::{Checked, violation};
 use sim_world::{Files, NodeId, World};
-use tracing::Dispatch;
-use tracing::subscriber::NoSubscriber;
 
 use super::flags::Flags;
 
@@ -53,8 +51,6 @@ pub struct Logs {
     levels: &'static [&'static str],
     keeps_all: bool,
     first_bytes: usize,
-    /// With a single subscriber in the process, `tracing` disables the events that are first met outside of it.
-    _second_subscriber: Dispatch,
 }
 
 impl Logs {
@@ -70,8 +66,7 @@ impl Logs {
             files.insert(format!("{node}/{CURRENT}"), vec![b'.'; first_bytes]);
         }
         world.disk(server).set_files(&files);
-        let _second_subscriber = Dispatch::new(NoSubscriber::new());
-        Logs { world: world.clone(), server, levels, keeps_all, first_bytes, _second_subscriber }
+        Logs { world: world.clone(), server, levels, keeps_all, first_bytes }
     }
 
     pub fn flags(&self, node: NodeId) -> Flags {

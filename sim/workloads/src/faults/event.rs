@@ -55,7 +55,9 @@ impl Event {
             Activity::Synced(_) => Some(Event::SyncedFile),
             Activity::Exited => Some(Event::Exited),
             Activity::Created => Some(Event::CreatedFile),
-            Activity::Removed(_) | Activity::ChangesDisk | Activity::Yielded => None,
+            Activity::Warned { .. } | Activity::Removed(_) | Activity::ChangesDisk | Activity::Yielded => {
+                None
+            }
         }
     }
 

@@ -95,7 +95,11 @@ fn kind(activity: Activity<'_>) -> Option<u64> {
         Activity::Synced(path) => Some(file(path)),
         Activity::Renamed(path) => Some(!file(path)),
         Activity::Observed(_) | Activity::Created => Event::of(activity).map(|event| event as u64),
-        Activity::Removed(_) | Activity::Exited | Activity::ChangesDisk | Activity::Yielded => None,
+        Activity::Warned { .. }
+        | Activity::Removed(_)
+        | Activity::Exited
+        | Activity::ChangesDisk
+        | Activity::Yielded => None,
     }
 }
 

@@ -194,6 +194,19 @@ impl DiskControl {
         self.edit(|tree| tree.used_bytes())
     }
 
+    /// The length with which the file `path` is sure to survive a power cut. `None` if its name may not.
+    pub fn durable_bytes(&self, path: &str) -> Option<u64> {
+        self.edit(|tree| Some(tree.content(tree.find_durable(path)?).durable().len() as u64))
+    }
+
+    /// The bytes of the file that is now called `path`, unless a power cut could change them.
+    pub fn content_if_synced(&self, path: &str) -> Option<Arc<Vec<u8>>> {
+        self.edit(|tree| {
+            let content = tree.content(*tree.paths(false).get(path)?);
+            content.is_durable().then(|| content.durable().clone())
+        })
+    }
+
     /// The length of the file `path`; 0 if there is none.
     pub fn file_bytes(&self, path: &str) -> u64 {
         self.edit(|tree| tree.paths(false).get(path).map_or(0, |inode| tree.content(*inode).length()))

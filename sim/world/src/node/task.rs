@@ -15,7 +15,7 @@ use futures_util::future::BoxFuture;
 
 use super::panic::panic_text;
 use super::{Cause, Process};
-use crate::cost::Meter;
+use crate::cost::{Meter, Wakeups};
 use crate::memory::Account;
 use crate::process_id::{ProcessId, current_process, enter};
 
@@ -34,6 +34,7 @@ pub(super) struct NodeTask {
     future: Option<BoxFuture<'static, ()>>,
     /// It takes no step before this timer is due.
     stall: Option<BoxFuture<'static, ()>>,
+    wakeups: Wakeups,
 }
 
 impl Future for NodeTask {
@@ -94,10 +95,21 @@ impl NodeTask {
         }
         *tasks.entry(name).or_default() += 1;
         drop(tasks);
-        NodeTask { world: world.clone(), process, name, future: Some(future), stall: None }
+        NodeTask {
+            world: world.clone(),
+            process,
+            name,
+            future: Some(future),
+            stall: None,
+            wakeups: Wakeups::default(),
+        }
     }
 
-    fn count_step(&self) {
+    fn count_step(&mut self) {
+        match self.process.is_member.load(Ordering::Relaxed) {
+            true => self.world.begin_turn(self.process.id.node, self.name, &mut self.wakeups),
+            false => self.world.add_load(),
+        }
         if self.process.steps.fetch_add(1, Ordering::Relaxed) % BUSY_STEPS == BUSY_STEPS - 1 {
             let now_ns = self.world.true_now();
             if now_ns - self.process.steps_began_ns.swap(now_ns, Ordering::Relaxed) < BUSY_NS {

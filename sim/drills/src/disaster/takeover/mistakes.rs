@@ -9,8 +9,6 @@ use sim_member::etcd_program;
 use sim_workloads::cluster::flags::initial_cluster;
 use sim_workloads::cluster::{METRICS_PORT, PEER_PORT};
 use sim_world::{DiskFaults, Files, NodeId};
-use tracing::Dispatch;
-use tracing::subscriber::NoSubscriber;
 
 use super::etcd::store_after;
 use super::files::member_id;
@@ -212,9 +210,7 @@ impl Operator {
         [node, replaced, third]: [NodeId; 3],
         directory: &Files,
     ) -> Checked {
-        // With a single subscriber in the process, `tracing` disables the events that are first met outside of it.
-        let (logs, _second_subscriber) =
-            (self.world.add_node("takeover log"), Dispatch::new(NoSubscriber::new()));
+        let logs = self.world.add_node("takeover log");
         self.world.start(logs, pending());
         self.cluster.set_flag(replaced, "log-outputs", &format!("{}/log", logs.mount_point()));
         machines.start_etched(replaced).await;

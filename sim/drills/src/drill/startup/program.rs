@@ -23,8 +23,6 @@ use sim_workloads::clients::transport::plain::HttpClient;
 use sim_workloads::cluster::flags::Flags;
 use sim_workloads::cluster::{CLIENT_PORT, PEER_PORT};
 use sim_world::lock;
-use tracing::Dispatch;
-use tracing::subscriber::NoSubscriber;
 
 use super::super::examiner::{Examined, Examiner, now_ms, pause};
 
@@ -42,8 +40,6 @@ pub struct Program {
     signals: Option<mpsc::Sender<&'static str>>,
     /// How the last process has ended.
     end: Arc<Mutex<Option<Result<(), String>>>>,
-    /// With a single subscriber in the process, `tracing` disables the events that are first met outside of it.
-    _second_subscriber: Dispatch,
 }
 
 impl Program {
@@ -68,7 +64,6 @@ impl Program {
             variables: Vec::new(),
             signals: None,
             end: Arc::default(),
-            _second_subscriber: Dispatch::new(NoSubscriber::new()),
         }
     }
 

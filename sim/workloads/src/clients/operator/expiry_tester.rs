@@ -11,8 +11,6 @@ use sim_check::{Checked, violation};
 use sim_member::host::SimHost;
 use sim_member::program::open_log;
 use sim_world::SimRuntime;
-use tracing::Dispatch;
-use tracing::subscriber::NoSubscriber;
 
 use super::pause;
 use crate::cluster::certificates::write_identity;
@@ -54,8 +52,6 @@ async fn try_warnings(host: &SimHost) -> Checked {
         ("log-outputs".to_owned(), format!("{}/{LOG}", node.mount_point())),
     ];
     let options = plainly(host, &flags.into()).map_err(|it| it.errors).expect("valid flags").options;
-    // With a single subscriber in the process, `tracing` disables the events that are first met outside of it.
-    let _second_subscriber = Dispatch::new(NoSubscriber::new());
     world.set_log(*node, open_log(host, &options).expect("the tester's own disk"));
     let _reports = SimRuntime::spawn(
         "certificate expiry",
