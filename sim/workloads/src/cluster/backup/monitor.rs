@@ -213,7 +213,9 @@ impl Monitor {
         // An excluded member hears no leader, so its lag rightly grows.
         let follows =
             |node: &NodeId| *node != reign.node && !self.run.checks().divergence().is_excluded(node.0);
-        let follower = self.cluster.members.iter().copied().find(follows);
+        // A leader of the earlier release tells nobody.
+        let tells = !self.cluster.has_started_older(reign.node);
+        let follower = self.cluster.members.iter().copied().find(follows).filter(|_| tells);
         let told = (least_ms - UPLOAD_MS).max(0)..=most_ms.saturating_add(REPORT_MS);
         let told =
             if self.now_ms > steady_ms + interval_ms + REPORT_MS { told } else { *told.start()..=i64::MAX };
