@@ -5,9 +5,7 @@ use std::fs;
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
-
-use sim_world::lock;
+use std::sync::{Mutex, PoisonError};
 
 /// The extension of a file that is being written.
 const PARTIAL: &str = "etched-partial";
@@ -56,7 +54,7 @@ fn publish<T>(path: &Path, content: &[u8], name: impl Fn(&Path) -> io::Result<T>
 /// Removes what a process left that was killed in the middle of a write.
 fn remove_partial_files(folder: &Path) {
     static CLEANED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
-    if lock(&CLEANED).insert(folder.to_owned()) {
+    if CLEANED.lock().unwrap_or_else(PoisonError::into_inner).insert(folder.to_owned()) {
         let paths = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
         paths
             .filter(|path| path.extension() == Some(PARTIAL.as_ref()))

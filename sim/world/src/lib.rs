@@ -62,7 +62,7 @@ use std::future::Future;
 use std::hash::Hash;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 
 use madsim::time::TimeHandle;
 
@@ -168,8 +168,19 @@ struct WorldState {
 }
 
 /// Locks a mutex, also after a panic of another task: a panic of one node must not end the run.
+///
+/// # Panics
+/// If a world's thread would have to wait. No other thread could release the lock, and the run would hang.
+#[track_caller]
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    match mutex.try_lock() {
+        Ok(guard) => guard,
+        Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
+        Err(TryLockError::WouldBlock) => {
+            assert!(WORLD.with_borrow(Option::is_none), "the simulator takes a lock that it holds");
+            mutex.lock().unwrap_or_else(PoisonError::into_inner)
+        }
+    }
 }
 
 impl WorldState {
@@ -449,4 +460,14 @@ impl WorldState {
             SimSleep::new(self.clone(), NodeId::SUPERVISOR.0, deadline).await;
         }
     }
+}
+
+#[test]
+#[should_panic = "takes a lock that it holds"]
+fn a_deadlock_is_a_panic() {
+    isolated(|| {
+        let (_world, mutex) = (World::new(1, WorldConfig::default()), Mutex::new(()));
+        let _held = lock(&mutex);
+        drop(lock(&mutex));
+    });
 }

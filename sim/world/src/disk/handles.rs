@@ -163,13 +163,14 @@ impl OpenFile {
         match bad_write {
             None => content.write(offset, data),
             Some(bad_write) => {
-                etched::sometimes!("a write to a table is lost or misdirected");
                 content.set_length(content.length().max(offset + data.len() as u64));
                 if let BadWrite::Misdirected(choice) = bad_write {
                     content.write(choice % (content.length() - data.len() as u64 + 1), data);
                 }
             }
         }
+        drop(medium);
+        etched::sometimes!("a write to a table is lost or misdirected", bad_write.is_some());
         self.record(|node, path| Fact::Written { node, path });
         Ok(())
     }
@@ -217,7 +218,12 @@ impl File for SimFile {
     async fn write_sync(&self, offset: u64, data: impl AsRef<[u8]> + Send + 'static) -> io::Result<()> {
         self.0.step("write", false).await?;
         let bytes = offset..offset + data.as_ref().len() as u64;
-        let lacks_space = |step| self.0.disk.medium().check_overwrite(step, self.0.id, bytes.clone());
+        let lacks_space = |step| {
+            let error = self.0.disk.medium().check_overwrite(step, self.0.id, bytes.clone());
+            // An ambush at a probe may use the disk, so the medium must not be locked.
+            etched::sometimes!("an overwrite finds the disk full", error.is_some());
+            error
+        };
         let sync_error = lacks_space(WriteStep::Sync);
         self.0.fails(false, lacks_space(WriteStep::Write))?;
         self.0.write(offset, data.as_ref())?;

@@ -282,7 +282,6 @@ impl Medium {
         let capacity = self.faults.capacity_bytes.filter(|_| self.faults.overwrite_fails_in == Some(step))?;
         let copied = bytes.end.min(self.tree.content(id).length()).saturating_sub(bytes.start);
         let fails = copied > 0 && self.tree.used_bytes() + copied > capacity;
-        etched::sometimes!("an overwrite finds the disk full", fails);
         fails.then(no_space)
     }
 
