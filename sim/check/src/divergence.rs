@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use etched::runtime::{Observation, Role};
+use etched::types::Digest;
 
 use super::silence::ActiveFaults;
 use super::violation::{Checked, violation};
@@ -22,6 +23,8 @@ pub struct WrongData {
     pub since_ns: u64,
     /// The first log index after which the state differs.
     pub index: u64,
+    /// If the fault has changed the state before that entry: the digest of the result, which a checkpoint may have saved.
+    pub early_digest: Option<Digest>,
     /// The difference in words.
     pub what: String,
     /// Whether later commands may have other outcomes. The member's responses must not reach clients then.
@@ -115,8 +118,8 @@ impl Divergence {
         match (observation, *phase) {
             (Observation::Diverged { .. }, _) => *phase = Excluded,
             (Observation::Recovered { .. }, Excluded | Returned) => *phase = Returned,
-            (Observation::Recovered { applied: Some(at), .. }, Unnoticed | Restarted(_))
-                if at.index >= data.index =>
+            (Observation::Recovered { applied: Some(at), digest, .. }, Unnoticed | Restarted(_))
+                if at.index >= data.index || data.early_digest == Some(*digest) =>
             {
                 *phase = Restarted(time_ns);
             }
@@ -180,6 +183,7 @@ mod tests {
             WrongData {
                 since_ns: SINCE_NS,
                 index: 5,
+                early_digest: Some(3),
                 what,
                 affects_outcomes: false,
                 is_checked_at_start: true,
@@ -191,7 +195,14 @@ mod tests {
 
     fn recovered(index: u64) -> Observation {
         let applied = Some(LogPosition { term: 1, leader: 0, index });
-        Observation::Recovered { member: 1, incarnation: 2, applied, digest: 0, last_log: None, vote: None }
+        Observation::Recovered {
+            member: 1,
+            incarnation: 2,
+            applied,
+            digest: index.into(),
+            last_log: None,
+            vote: None,
+        }
     }
 
     #[test]
@@ -211,5 +222,6 @@ mod tests {
             judge(&[recovered(5), Observation::Serving], 0).is_err()
                 && judge(&[recovered(5), DIVERGED], 0).is_ok()
         );
+        assert!(judge(&[recovered(3), DIVERGED], 0).is_ok(), "this checkpoint has the early digest");
     }
 }

@@ -252,11 +252,13 @@ impl Incident {
             }
             let Some(what) = fault.part.effect(state, envelope) else { return false };
             run.judge(complete_digest::check(state));
+            let before = state.digest();
             fault.part.spoil(state, &mut envelope.command);
+            let early_digest = Some(state.digest()).filter(|digest| *digest != before);
             let is_checked_at_start = fault.restart == Restart::Checked;
             run.checks().on_divergence(
                 node.0,
-                WrongData { since_ns, index, what, affects_outcomes, is_checked_at_start },
+                WrongData { since_ns, index, early_digest, what, affects_outcomes, is_checked_at_start },
             );
             true
         })

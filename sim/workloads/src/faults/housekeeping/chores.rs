@@ -154,6 +154,8 @@ impl Site {
     }
 
     async fn copy_log(&mut self, log: &str, is_outside: bool) -> Checked {
+        // After a failed sync, a copy would get bytes that the next power cut takes from the original, and be rightly refused.
+        self.run.world.power_cut(self.node);
         let (parent, top) = (self.fresh("log"), &self.top);
         self.sh(&format!("mkdir {parent} && cp -a {log} {parent}"))?;
         self.set_wal_dir(Some(&format!("{parent}/wal")));
