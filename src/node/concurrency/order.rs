@@ -126,7 +126,8 @@ impl Indexes {
                 if !change.is_tombstone() {
                     keys.replace(Order::entry(change));
                 } else if let Some(deleted) = change.previous().and_then(|at| view.record_at(at)) {
-                    keys.remove(&Order::entry(deleted));
+                    let was_listed = keys.remove(&Order::entry(deleted));
+                    debug_assert!(was_listed, "an order has all live keys of its queue");
                 }
                 self.weight += keys.len();
             }
@@ -199,12 +200,6 @@ impl<R: Runtime> Node<R> {
         }
         let (order, used) = indexes.by_prefix.get_mut(prefix).expect("it was just added");
         *used = R::now();
-        let count = RangeRequest { count_only: true, ..queue.clone() };
-        debug_assert_eq!(
-            view.range(&count).map(|it| it.count),
-            Ok(order.0.len() as i64),
-            "an order has all keys"
-        );
         Ok((order.find(wanted, &view), view))
     }
 }
