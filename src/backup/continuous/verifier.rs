@@ -75,10 +75,10 @@ impl<R: Runtime> Verifier<'_, R> {
         let (backlog, consensus) = (&self.backup.backlog, &self.backup.consensus);
         let state = &backlog.verification.0;
         let Some((saved, own, complete)) = lock(state).saved else { return Ok(()) };
-        let loss = match check(self.archive, saved, round).await? {
-            Err(loss) => loss,
+        let (loss, reason) = match check(self.archive, saved, round).await? {
+            Err(loss) => (loss, None),
             // Usually the uploader has only gone on.
-            Ok(last) if last > saved.last && self.is_uncommitted(last).await => Loss::Shared,
+            Ok(last) if last > saved.last && self.is_uncommitted(last).await => (Loss::Shared, None),
             Ok(_) => {
                 let Some(own) = own.filter(|_| R::now() >= self.next_replay) else { return Ok(()) };
                 match self.replay(saved.history, own).await {
@@ -86,10 +86,7 @@ impl<R: Runtime> Verifier<'_, R> {
                         self.backup.health.verified(complete);
                         return Ok(());
                     }
-                    Ok(Some((loss, reason))) => {
-                        tracing::warn!(reason, "the backup does not restore");
-                        loss
-                    }
+                    Ok(Some((loss, reason))) => (loss, Some(reason)),
                     Err(Failure::NoMemory) => {
                         self.warn_of_memory();
                         return Ok(());
@@ -100,6 +97,9 @@ impl<R: Runtime> Verifier<'_, R> {
         };
         // A newer leader may have removed what is old to it.
         if consensus.read_index_here().await.is_ok() {
+            if let Some(reason) = reason {
+                tracing::warn!(reason, "the backup does not restore");
+            }
             lock(state).lost = Some((saved, loss));
             backlog.sampled.notify_one();
         }
