@@ -195,7 +195,6 @@ impl<R: Runtime> RaftMember<R> {
                 }
                 Miss::Skipped if call.is_pending() => return Err(ProposalError::Skipped),
                 Miss::Refused(Refusal::Unknown) | Miss::Passed | Miss::Skipped => {
-                    sometimes!("the leader fails after it has accepted a call");
                     return Err(ProposalError::Call(CallError::Unknown));
                 }
             }
