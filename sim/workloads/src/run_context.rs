@@ -36,6 +36,8 @@ pub struct RunContext {
     pub judges_silence: bool,
     /// The members' timers and the usual delays.
     pub timing: Timing,
+    /// The number of active faults of each link, from one member to another. A member counts as the link to itself.
+    pub(crate) active_faults: Arc<Mutex<BTreeMap<(NodeId, NodeId), u32>>>,
     checks: Arc<Mutex<Checks>>,
     violation: Arc<Mutex<Option<Violation>>>,
     counters: Arc<Mutex<Counters>>,
@@ -61,6 +63,7 @@ impl RunContext {
             judges_silence: checks.judges_silence(),
             timing: checks.timing(),
             settled_ns: Arc::new(AtomicU64::new(u64::MAX)),
+            active_faults: Arc::default(),
             checks: Arc::new(Mutex::new(checks)),
             violation: Arc::default(),
             counters: Arc::default(),

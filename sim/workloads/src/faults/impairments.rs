@@ -1,9 +1,6 @@
 //! The members and links that faults impair. The checks expect less of them. Faults may overlap, so each member
 //! and link has a count of its faults.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
-
 use sim_check::Link;
 use sim_world::{NodeId, lock};
 
@@ -14,18 +11,16 @@ use crate::run_context::RunContext;
 #[derive(Clone)]
 pub struct Impairments {
     run: RunContext,
-    /// Number of active faults of each link, from one member to another. A member counts as the link to itself.
-    active: Arc<Mutex<BTreeMap<(NodeId, NodeId), u32>>>,
 }
 
 impl Impairments {
     pub fn new(run: &RunContext) -> Self {
-        Impairments { run: run.clone(), active: Arc::default() }
+        Impairments { run: run.clone() }
     }
 
     /// Begins one fault. Returns whether another one is active.
     fn begin(&self, from: NodeId, to: NodeId) -> bool {
-        let mut active = lock(&self.active);
+        let mut active = lock(&self.run.active_faults);
         let count = active.entry((from, to)).or_default();
         *count += 1;
         *count > 1
@@ -33,7 +28,7 @@ impl Impairments {
 
     /// Ends one fault. Returns whether another one is active.
     fn end(&self, from: NodeId, to: NodeId) -> bool {
-        let mut active = lock(&self.active);
+        let mut active = lock(&self.run.active_faults);
         let count = active.entry((from, to)).or_default();
         *count = count.saturating_sub(1);
         *count > 0 && !self.run.is_over()
@@ -66,6 +61,21 @@ impl Impairments {
         self.report(from, to, Link::Good);
         if self.end(from, to) {
             self.report(from, to, Link::Impaired);
+        }
+    }
+
+    /// The connections between `node` and the other members may end at any time until `until_ns`.
+    pub fn expect_reconnects(&self, node: NodeId, until_ns: u64) {
+        let run = self.run.clone();
+        run.checks().on_fault(run.world.now_ns(), until_ns);
+        // The end of all faults does not end this one.
+        self.run.world.call_at(until_ns, move |_| run.checks().on_fault(until_ns, until_ns));
+        for other in self.run.members.iter().copied().filter(|other| *other != node) {
+            for (from, to) in [(node, other), (other, node)] {
+                let impairments = self.clone();
+                impairments.begin_of_link(from, to, Link::Impaired);
+                self.run.world.call_at(until_ns, move |_| impairments.end_of_link(from, to));
+            }
         }
     }
 

@@ -21,8 +21,12 @@ use super::reconfigurer::Reconfigurer;
 use crate::cluster::certificates::{self, CLIENTS, Side, write_identity, write_trusted};
 use crate::cluster::{Cluster, PEER_PORT};
 use crate::counters::Counter;
+use crate::faults::Impairments;
 use crate::run_context::RunContext;
 use crate::scenario::Scenario;
+
+/// The time in which a member closes the connections of a CA that it no longer trusts.
+const DISTRUST_NS: u64 = 2_100_000_000;
 
 type Port = (NodeId, Side);
 
@@ -131,8 +135,11 @@ impl Rotator {
         }
         for port in &ports {
             self.trust(*port, vec![side.pinned(), ca.clone()]);
-            if side == Side::Client {
-                self.run.checks().on_client_ca_removed(world.now_ns(), port.0.0);
+            match side {
+                Side::Client => self.run.checks().on_client_ca_removed(world.now_ns(), port.0.0),
+                Side::Peer => {
+                    Impairments::new(&self.run).expect_reconnects(port.0, world.now_ns() + DISTRUST_NS)
+                }
             }
             self.examine(*port).await?;
         }
