@@ -105,6 +105,36 @@ pub async fn reads(it: &mut Examiner) -> Checked {
     it.expect("the resets with ENHANCE_YOUR_CALM", lost, vec![true])
 }
 
+/// The same for the responses of the JSON gateway and of the v2 API.
+pub async fn http_reads(it: &mut Examiner) -> Checked {
+    fill(it).await?;
+    for number in 0..30 {
+        let target = format!("/v2/keys/a/{number}?value={}", "v".repeat(12_000));
+        let reply = it.fetch(Version::HTTP_11, plain::request("PUT", &target, &[], whole(""))).await?;
+        it.expect("the status of a v2 put", reply.status, 201)?;
+    }
+    for (method, target, body) in
+        [("POST", "/v3/kv/range", r#"{"key":"YQ==","range_end":"Yg=="}"#), ("GET", "/v2/keys/a", "")]
+    {
+        let (greedy, mut unread) = (it.connect_to(CLIENT_PORT, Version::HTTP_2, 30_000).await?, Vec::new());
+        let large = || plain::request(method, target, &[], whole(body));
+        loop {
+            let response = it.wait("a response", greedy.send(large())).await?;
+            if response.status() != 200 {
+                break;
+            }
+            unread.push(response);
+        }
+        it.expect("the status for another client", it.fetch(Version::HTTP_2, large()).await?.status, 200)?;
+        let (held, mut lost) = (unread.len(), 0);
+        for response in unread {
+            lost += usize::from(it.wait("a response", Reply::read(response).unit_error()).await?.is_err());
+        }
+        it.expect_in(&format!("the resets among {held} unread responses of {target}"), lost, 1..held)?;
+    }
+    Ok(())
+}
+
 /// Stalled requests and responses end after the transfer timeout, or a quarter later. A slow reader goes on.
 pub async fn transfers(it: &mut Examiner) -> Checked {
     let (all, limit_ms) = (fill(it).await?, it.shape.bounds.unwrap_or_default().transfer_timeout_ms);

@@ -99,6 +99,7 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
             "cluster:limits": connections::pings_during_response, websockets::stalls, gzip::stalls;
             "cluster:limits": websockets::unread, peer_protocol::stalls, peer_protocol::receipts;
             "cluster:limits": connections::silent_clients, budgets::requests, budgets::reads, budgets::transfers;
+            "cluster:limits": budgets::http_reads;
         },
         Drill::Alarms => exercises! {
             "cluster:alarms": alarms::by_operator, alarms::quota, alarms::runbook, alarms::memory, alarms::disks;
@@ -111,6 +112,7 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
         },
         Drill::Repairs => exercises! {
             "kv:backup": repairs::backup, backup_policy::odd_leader, backup_policy::rotation, backup_policy::clean_stop;
+            "kv:backup": repairs::unmounted_share;
             "cluster:availability": repairs::full_disk;
         },
         Drill::Replicas => replica_exercises(),
@@ -179,8 +181,8 @@ fn api_exercises() -> Vec<Exercise> {
 
 fn startup_exercises() -> Vec<Exercise> {
     use startup::{
-        absences, discovery, embedded, insight, joins, learners, logs, memory, restarts, salvage, settings,
-        starts, volumes,
+        absences, discovery, embedded, insight, joins, learners, logs, memory, request_log, restarts,
+        salvage, settings, starts, volumes,
     };
     exercises! {
         "cluster:configuration": settings::command_lines, settings::recorded_files;
@@ -205,6 +207,7 @@ fn startup_exercises() -> Vec<Exercise> {
         "cluster:runbook": salvage::one_directory, salvage::two_directories;
         "cluster:alarms": learners::full_disks, memory::small_member, memory::large_snapshot;
         "cluster:log": logs::messages, logs::rotation, logs::stalled_output, logs::failing_output;
+        "cluster:log": request_log::lines;
     }
 }
 

@@ -1,4 +1,4 @@
-//! What members do without an operator when their backup loses objects or their disk is full.
+//! What members do without an operator when their backup loses objects or its share, or their disk is full.
 
 use etched::runtime::MachineMemory;
 use etched_proto::etcdserverpb::request_op::Request as Op;
@@ -6,7 +6,7 @@ use etched_proto::etcdserverpb::{PutRequest, RangeRequest};
 use etched_testkit::Request;
 use sim_check::Checked;
 use sim_workloads::clients::monitor::Probe;
-use sim_world::DiskFaults;
+use sim_world::{DiskFaults, Files};
 
 use super::examiner::*;
 use super::tables::filled;
@@ -36,6 +36,29 @@ pub async fn backup(it: &mut Examiner) -> Checked {
     pause(period_ms + 1000).await;
     let age = it.scrape().await?.sum(VERIFIED_AGE);
     it.expect_in(VERIFIED_AGE, age, 0.0..(period_ms + 3000) as f64 / 1000.0)
+}
+
+/// While its share is not mounted, the backup directory is empty. What a member wrote there would be lost with its machine.
+pub async fn unmounted_share(it: &mut Examiner) -> Checked {
+    let Some(backup) = it.cluster.backup().cloned() else { return Ok(()) };
+    let Some(share) = backup.file_server().map(|node| it.run.world.disk(node)) else { return Ok(()) };
+    let upload_ms = backup.plan.interval_ms.cast_unsigned() + 2500;
+    it.call("a put", Request::Put(put("x", 1)), "").await?;
+    pause(upload_ms).await;
+    let saved = share.synced_files();
+    backup.remove_objects("");
+    // An upload that is under way has already looked at the directory.
+    for _ in 0..2 {
+        share.set_files(&Files::new());
+        pause(100).await;
+    }
+    it.call("a put", Request::Put(put("x", 1)), "").await?;
+    let written = it.run.checks().ledger().index_at(u64::MAX);
+    pause(upload_ms).await;
+    it.expect("the files in the mount point", share.files(), Vec::new())?;
+    share.set_files(&saved);
+    pause(upload_ms).await;
+    it.expect_in("the last entry that can be restored", backup.catalog().end(), written..)
 }
 
 /// Fills the disk of a follower until that falls behind, and examines it from now on.

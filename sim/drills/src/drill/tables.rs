@@ -218,11 +218,15 @@ pub async fn abandoned_snapshot(it: &mut Examiner) -> Checked {
     it.call("a range", Request::Range(all_keys()), "").await
 }
 
-/// A member that is killed while it receives a snapshot gets only the rest, and never what it had before.
+/// A member that is cut off and killed while it receives a snapshot gets only the rest, and never what it had before.
 pub async fn resumed_snapshot(it: &mut Examiner) -> Checked {
     begin_snapshot(it).await?;
     let node = it.member();
+    set_links(it, Link::Cut);
+    // The member keeps the records for 20 s.
+    pause(it.random.between(0, 12_000)).await;
     it.run.world.kill(node);
+    set_links(it, Link::Good);
     it.cluster.release(node);
     it.cluster.start_at(node, 0);
     it.settle().await?;

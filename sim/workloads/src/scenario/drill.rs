@@ -119,6 +119,7 @@ impl Drill {
             Drill::Limits => {
                 // It fills the read budget with responses of equal charge. One that reads from disk takes more if it can.
                 shape.flags.insert("value-cache-bytes".to_owned(), "-1".to_owned());
+                shape.flags.insert("enable-v2".to_owned(), "true".to_owned());
                 shape.bounds = Some(Bounds {
                     open_files: random.between(6, 30) + if random.below(5) == 0 { 600 } else { 150 },
                     read_budget_bytes: random.between(1_500_000, 3_000_000) as usize,

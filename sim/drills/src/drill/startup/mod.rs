@@ -11,6 +11,7 @@ pub mod logs;
 pub mod memory;
 pub mod pods;
 pub mod program;
+pub mod request_log;
 pub mod restarts;
 pub mod salvage;
 pub mod scaling;

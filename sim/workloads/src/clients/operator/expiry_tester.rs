@@ -33,8 +33,11 @@ async fn try_warnings(host: &SimHost) -> Checked {
     let (clock, (days, notice)) = (world.clock(*node), NOTICES[world.seed() as usize % NOTICES.len()]);
     // The notice begins between the second hour and the third.
     let end = clock.unix_seconds() + (notice + 2) * HOUR + HOUR / 2;
-    let certificate = Certificate { validity: end - days * 24 * HOUR..=end, ..Certificate::root(1) };
-    write_identity(world, FOLDER, &certificate.identity());
+    let expiring =
+        Certificate { validity: end - days * 24 * HOUR..=end, ..Certificate::root(3).intermediate(1) };
+    let is_intermediate = world.stream("expiring certificate", 0).coin();
+    let leaf = if is_intermediate { expiring.issue(4, "leaf", Vec::new()) } else { expiring };
+    write_identity(world, FOLDER, &leaf.identity());
     let flag = ["cert", "client-cert", "peer-cert", "peer-client-cert"][world.seed() as usize % 4];
     let (prefix, listen, advertise) = match flag.starts_with("peer") {
         true => ("peer-", "listen-peer-urls", "initial-advertise-peer-urls"),

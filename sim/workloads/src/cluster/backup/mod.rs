@@ -95,6 +95,14 @@ impl Backup {
         Backup { plan, world: world.clone(), store, known: Arc::default() }
     }
 
+    /// `None` for a bucket.
+    pub fn file_server(&self) -> Option<NodeId> {
+        match self.store {
+            Store::FileServer { node, .. } => Some(node),
+            Store::Bucket(_) => None,
+        }
+    }
+
     /// The flags of a member.
     pub fn flags(&self) -> impl Iterator<Item = (String, String)> {
         let url = match &self.store {
