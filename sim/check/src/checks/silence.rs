@@ -55,6 +55,11 @@ impl Checks {
         self.faults.faults_of(node) == Some(1) && self.faults.node_changed_ns(node) <= time_ns
     }
 
+    /// Whether some members other than that of `node` may not reach each other.
+    pub fn are_others_apart(&self, node: u32) -> bool {
+        self.faults.has_link_fault_beside(node)
+    }
+
     /// Whether the member of `node` has run without a fault for a second.
     pub fn is_unharmed(&self, time_ns: u64, node: u32) -> bool {
         self.faults.is_healthy(node) && self.faults.node_changed_ns(node) + 1_000_000_000 <= time_ns

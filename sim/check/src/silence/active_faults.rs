@@ -249,6 +249,11 @@ impl ActiveFaults {
         self.node_changes.get(&node).copied().unwrap_or(0)
     }
 
+    /// Whether a link between two other members has a fault.
+    pub fn has_link_fault_beside(&self, node: u32) -> bool {
+        self.links.keys().any(|(from, to)| ![*from, *to].contains(&node))
+    }
+
     /// Since when all links and all other members have had no fault. `None` also if `node` is down or has several.
     pub fn quiet_beside(&self, node: u32) -> Option<u64> {
         let others = || self.voters.iter().copied().filter(|other| *other != node);

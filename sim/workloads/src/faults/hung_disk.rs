@@ -37,11 +37,14 @@ async fn judge(Nemesis { run, cluster, .. }: Nemesis, node: NodeId) {
     let began_ns = run.world.now_ns();
     let log_end = || cluster.node(node).and_then(|open| open.inspect_log_end());
     let (first_end, mut appended_ns) = (log_end(), None);
+    // If the others cannot elect a successor, only this leader can still commit, with their disks.
+    let mut may_stay = false;
     loop {
         run.world.sleep(POLL).await;
         let is_hung = run.world.disk(node).is_hung() && run.checks().has_one_fault_since(node.0, began_ns);
         let Some(open) = cluster.node(node).filter(|_| is_hung && !run.is_over()) else { return };
         let now_ns = run.world.now_ns();
+        may_stay |= run.checks().are_others_apart(node.0);
         if log_end() <= first_end {
             continue;
         }
@@ -52,7 +55,8 @@ async fn judge(Nemesis { run, cluster, .. }: Nemesis, node: NodeId) {
             continue;
         }
         let (is_stalled, leads) = run.world.look(node, || (open.inspect_stall(), open.leads()));
-        if !is_stalled || leads && open.inspect().members().iter().filter(|it| !it.is_learner).count() > 1 {
+        may_stay |= open.inspect().members().iter().filter(|it| !it.is_learner).count() <= 1;
+        if !is_stalled || leads && !may_stay {
             let what = if is_stalled { "still leads" } else { "does not say so" };
             let seconds = began_ns as f64 / 1e9;
             let message = format!("the disk of {node} has hung since {seconds:.3} s, but its member {what}");
