@@ -81,8 +81,6 @@ EXTRAS: dict[str, Section] = {
     "footprint": Section([VERSUS + "footprint"]),
     "soak": Section([VERSUS + "soak"], ("etched",)),
 }
-# Deprecated names, with the sections that have their figures.
-ALIASES = {"tls": "speed", "paging": "million-keys", "memory": "million-keys", "crash": "failover", "lists": "watches"}
 # Each program once.
 SMOKE: dict[str, Section] = {
     "speed": Section([SPEED + "--members 1 --scale 0.02"]),

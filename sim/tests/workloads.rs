@@ -84,13 +84,7 @@ fn an_exemption_needs_a_known_name_and_a_reason() {
     let scenario = with_keys("[exemptions]\nresponse_times = 'overload'").expect("valid");
     assert!(scenario.is_exempt(Exemption::ResponseTimes) && !scenario.is_exempt(Exemption::Availability));
     let error = with_keys("[exemptions]\nspeed = 'x'").expect_err("unknown name");
-    assert!(error.contains("speed") && error.contains("half_failed_leader"), "{error}");
+    assert!(error.contains("speed") && error.contains("response_times"), "{error}");
     let error = with_keys("[exemptions]\navailability = ' '").expect_err("no reason");
     assert!(error.contains("`availability` in [exemptions] has no reason"), "{error}");
-}
-
-#[test]
-fn the_deprecated_key_stands_for_two_exemptions() {
-    let all = with_keys("judges_silence = false").expect("valid").all_exemptions();
-    assert!(all.into_keys().eq([Exemption::Availability, Exemption::ResponseTimes]));
 }

@@ -4,6 +4,7 @@
 
 use sim_workloads::faults::{Draw, Fault, FaultKind, TimedFault};
 use sim_workloads::scenario::Scenario;
+use sim_workloads::scenario::exemptions::Exemption;
 use sim_workloads::scenario::plan::{LeaseFate, Plan, Workload};
 use sim_world::isolated;
 use sim_world::rng::RandomStream;
@@ -69,7 +70,9 @@ fn decode(input: &mut Input<'_>) -> (Scenario, u64, Plan) {
         replaces_members: false,
         reconfigures: false,
         downgrades: false,
-        judges_silence: false,
+        exemptions: [Exemption::Availability, Exemption::ResponseTimes]
+            .map(|exemption| (exemption, "an input may have any faults".to_owned()))
+            .into(),
         continuous_backup: false,
         runbooks: Vec::new(),
         max_unknown_percent: 100,

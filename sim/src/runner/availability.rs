@@ -31,7 +31,7 @@ impl AvailabilityReport {
             exempt_ms: time.exempt_ns / MS,
             without_majority_ms: time.without_majority_ns / MS,
             longest_wait_percent: time.closest_percent,
-            exemptions: scenario.all_exemptions(),
+            exemptions: scenario.exemptions.clone(),
         }
     }
 

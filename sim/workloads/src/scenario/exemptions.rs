@@ -1,13 +1,10 @@
 //! What the checks do not demand in a scenario: its table `[exemptions]`.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use super::Scenario;
-
-const DEPRECATED: &str = "`judges_silence = false` (deprecated: list the exemptions in `[exemptions]`)";
 
 /// A demand that a scenario may waive, with a reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -15,8 +12,6 @@ const DEPRECATED: &str = "`judges_silence = false` (deprecated: list the exempti
 pub enum Exemption {
     /// No write has to succeed until the faults end.
     Availability,
-    /// Deprecated, and without effect: such a leader hands over.
-    HalfFailedLeader,
     /// Single responses and events have no time limit.
     ResponseTimes,
 }
@@ -25,27 +20,14 @@ impl fmt::Display for Exemption {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Exemption::Availability => "availability",
-            Exemption::HalfFailedLeader => "half_failed_leader",
             Exemption::ResponseTimes => "response_times",
         })
     }
 }
 
 impl Scenario {
-    /// All exemptions with their reasons.
-    pub fn all_exemptions(&self) -> BTreeMap<Exemption, String> {
-        let mut all = self.exemptions.clone();
-        all.remove(&Exemption::HalfFailedLeader);
-        if !self.judges_silence {
-            for exemption in [Exemption::Availability, Exemption::ResponseTimes] {
-                all.entry(exemption).or_insert_with(|| DEPRECATED.to_owned());
-            }
-        }
-        all
-    }
-
     pub fn is_exempt(&self, exemption: Exemption) -> bool {
-        self.all_exemptions().contains_key(&exemption)
+        self.exemptions.contains_key(&exemption)
     }
 
     /// Every exemption needs a reason.

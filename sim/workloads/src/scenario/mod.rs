@@ -198,9 +198,6 @@ pub struct Scenario {
     /// Whether an operator stops and restarts members, and holds each stop to the limits of a cluster without faults.
     #[serde(default)]
     pub stops_members: bool,
-    /// Deprecated: `false` stands for the exemptions `availability` and `response_times`.
-    #[serde(default = "yes")]
-    pub judges_silence: bool,
     /// What the checks do not demand, each with its reason.
     #[serde(default)]
     pub exemptions: BTreeMap<exemptions::Exemption, String>,
