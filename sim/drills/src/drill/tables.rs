@@ -224,7 +224,7 @@ pub async fn resumed_snapshot(it: &mut Examiner) -> Checked {
     let node = it.member();
     set_links(it, Link::Cut);
     // The member keeps the records for 20 s.
-    pause(it.random.between(0, 12_000)).await;
+    pause(15_000).await;
     it.run.world.kill(node);
     set_links(it, Link::Good);
     it.cluster.release(node);

@@ -9,6 +9,7 @@
 
 mod branch;
 mod corpus;
+mod distill;
 mod findings;
 mod focus;
 mod mutate;
@@ -26,10 +27,10 @@ use etched::mutants::Mutant;
 use sim_world::rng::RandomStream;
 
 use self::corpus::Corpus;
+pub use self::distill::distill;
 use self::findings::Findings;
 use self::reach::Reach;
 use self::search::{Candidate, Search};
-pub use self::starters::distill;
 use super::SweepOptions;
 use super::budget::Budget;
 use super::component::Component;

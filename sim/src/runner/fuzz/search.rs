@@ -1,7 +1,7 @@
 //! Chooses the next run, and learns from its verdict.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::path::{Path, PathBuf};
+use std::collections::{BTreeMap, VecDeque};
+use std::path::PathBuf;
 
 use etched::mutants::Mutant;
 use sim_workloads::scenario::Scenario;
@@ -11,7 +11,7 @@ use sim_world::rng::RandomStream;
 use super::FuzzOptions;
 use super::corpus::{Corpus, Saved};
 use super::mutate::{Mutator, is_steerable};
-use super::starters::{self, Starter};
+use super::starters::{Queues, Starter};
 use crate::runner::entry::Entry;
 use crate::runner::features::{Feature, feature_id};
 use crate::runner::futures::{Forked, Future, Futures, Outcome};
@@ -37,7 +37,7 @@ const SCRIPT_DIVISOR: u64 = 8;
 enum Source {
     /// The starters for the files in focus.
     NearStarters,
-    /// The other starters, and then relatives of those whose probes are still missing.
+    /// The other starters, beginning with the drills that suit the focus, and then relatives of those whose probes are still missing.
     Starters,
     /// Relatives of the runs that have executed a rare block, with faults at that block.
     Aimed,
@@ -52,7 +52,8 @@ impl Source {
             (Source::Aimed, true) => 9,
             (Source::Broad, _) => 4,
             (Source::Starters, false) => 9,
-            (Source::Starters, true) | (Source::Aimed, false) => 1,
+            (Source::Starters, true) => 6,
+            (Source::Aimed, false) => 1,
         }
     }
 }
@@ -89,8 +90,7 @@ impl Target {
 pub struct Search {
     pub corpus: Corpus,
     targets: Vec<Target>,
-    near_starters: VecDeque<Starter>,
-    starters: VecDeque<Starter>,
+    queues: Queues,
     /// The starters that have had their run.
     started: VecDeque<Starter>,
     /// The cost of the runs of each source.
@@ -118,22 +118,13 @@ impl Search {
         // Ties go to the first, and a short search must not always leave out the same ones.
         targets.sort_by_cached_key(|_| random.word());
         assert!(!targets.is_empty(), "some built-in scenario has a weight");
-        let mut starters = if options.is_cold { Vec::new() } else { starters::built_in() };
-        starters.retain(|starter| targets.iter().any(|target| target.template.scenario == starter.scenario));
-        for Target { scenario, template, .. } in &targets {
-            // What is newer than the corpus was probably written for the latest change.
-            starters.splice(..0, starters::missing(&template.scenario, scenario, &starters));
+        let mut queues =
+            if options.is_cold { Queues::default() } else { Queues::new(&corpus.reach.focused_files()) };
+        for queue in [&mut queues.near, &mut queues.others] {
+            queue.retain(|starter| targets.iter().any(|target| target.template.scenario == starter.scenario));
         }
-        let (near_starters, starters) = split(starters, &corpus.reach.focused_files());
-        Ok(Search {
-            corpus,
-            targets,
-            near_starters,
-            starters,
-            started: VecDeque::new(),
-            spent: [0; 4],
-            random,
-        })
+        targets.iter().for_each(|target| queues.add_missing(&target.template.scenario, &target.scenario));
+        Ok(Search { corpus, targets, queues, started: VecDeque::new(), spent: [0; 4], random })
     }
 
     /// The next run of the source that is furthest behind its share.
@@ -142,10 +133,13 @@ impl Search {
         let has_focus = !self.corpus.reach.focus.is_empty();
         sources.sort_by_key(|source| (self.spent[*source as usize] + ASSUMED_COST) / source.share(has_focus));
         let candidate = sources.into_iter().find_map(|source| match source {
-            Source::NearStarters => self.near_starters.pop_front().map(|starter| self.start(starter, source)),
-            Source::Starters => {
-                self.starters.pop_front().map(|starter| self.start(starter, source)).or_else(|| self.retry())
-            }
+            Source::NearStarters => self.queues.near.pop_front().map(|starter| self.start(starter, source)),
+            Source::Starters => self
+                .queues
+                .others
+                .pop_front()
+                .map(|starter| self.start(starter, source))
+                .or_else(|| self.retry()),
             Source::Aimed => self.aim(),
             Source::Broad => Some(self.explore()),
         });
@@ -316,16 +310,6 @@ impl Search {
         };
         Ok(verdict.is_good() && self.corpus.add(saved, &verdict.moments)?)
     }
-}
-
-/// The starters for these files, and the others. A new file gets those of its directory.
-fn split(starters: Vec<Starter>, files: &BTreeSet<&str>) -> (VecDeque<Starter>, VecDeque<Starter>) {
-    let is_known = |file: &str| starters.iter().any(|starter| starter.files.contains(file));
-    let folders: Vec<_> =
-        files.iter().filter(|file| !is_known(file)).map(|file| Path::new(file).parent()).collect();
-    let is_near =
-        |file: &String| files.contains(file.as_str()) || folders.contains(&Path::new(file).parent());
-    starters.into_iter().partition(|starter| starter.files.iter().any(is_near))
 }
 
 /// Adds the probes outside of members, the exercises and the outcomes of requests. Their times are not known.
