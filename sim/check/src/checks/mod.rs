@@ -286,6 +286,12 @@ impl Checks {
     pub fn on_link_change(&mut self, time_ns: u64, from: u32, to: u32, link: Link) {
         self.availability.topology.link(time_ns, from, to, link);
         self.faults.link(time_ns, from, to, link == Link::Good);
+        // A link that returns between two samples is enough for a leader to confirm its quorum.
+        for node in [from, to].into_iter().filter(|_| link == Link::Good) {
+            if self.availability.topology.has_quorum(&self.faults, node, |_| false) {
+                self.leases.outages.end(node);
+            }
+        }
         self.heartbeats_change(time_ns, from, to, link);
     }
 

@@ -20,10 +20,14 @@ pub struct Outages {
 impl Outages {
     pub fn sample(&mut self, node: u32, local_ns: u64, has_quorum: bool) {
         if has_quorum {
-            self.ended.extend(self.ongoing.remove_entry(&node));
+            self.end(node);
         } else {
             self.ongoing.entry(node).or_insert(local_ns..local_ns).end = local_ns;
         }
+    }
+
+    pub fn end(&mut self, node: u32) {
+        self.ended.extend(self.ongoing.remove_entry(&node));
     }
 
     /// Checks two ticks between which there were leases.
