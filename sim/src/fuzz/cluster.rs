@@ -15,6 +15,7 @@ use super::Input;
 
 const MEMBERS: u32 = 3;
 const MAX_FAULTS: usize = 24;
+const EXEMPTIONS: [Exemption; 2] = [Exemption::Availability, Exemption::ResponseTimes];
 
 /// One input: sizes and weights, then faults in order of time.
 pub fn run(data: &[u8]) {
@@ -70,9 +71,7 @@ fn decode(input: &mut Input<'_>) -> (Scenario, u64, Plan) {
         replaces_members: false,
         reconfigures: false,
         downgrades: false,
-        exemptions: [Exemption::Availability, Exemption::ResponseTimes]
-            .map(|exemption| (exemption, "an input may have any faults".to_owned()))
-            .into(),
+        exemptions: EXEMPTIONS.map(|it| (it, "an input may have any faults".to_owned())).into(),
         continuous_backup: false,
         runbooks: Vec::new(),
         max_unknown_percent: 100,
