@@ -218,13 +218,15 @@ pub async fn abandoned_snapshot(it: &mut Examiner) -> Checked {
     it.call("a range", Request::Range(all_keys()), "").await
 }
 
-/// A member that is cut off and killed while it receives a snapshot gets only the rest, and never what it had before.
+/// A member that is killed while it receives a snapshot, or after a pause of it, gets only the rest, and never what it had before.
 pub async fn resumed_snapshot(it: &mut Examiner) -> Checked {
     begin_snapshot(it).await?;
     let node = it.member();
     set_links(it, Link::Cut);
-    // The member keeps the records for 20 s.
-    pause(15_000).await;
+    // The kill may interrupt a write. Otherwise the member must keep the records, which it does for 20 s.
+    if it.random.below(3) > 0 {
+        pause(15_000).await;
+    }
     it.run.world.kill(node);
     set_links(it, Link::Good);
     it.cluster.release(node);
